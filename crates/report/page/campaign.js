@@ -157,7 +157,7 @@ function showMarkers({ total }, about) {
   section("faults", "injected faults", table(["fault", "count"], faults));
 }
 
-const UNITS = { ns: (value) => value >= 1e9 ? `${(value / 1e9).toFixed(2)}s` : `${(value / 1e6).toFixed(1)}ms`, per_second: (value) => `${grouped(Math.round(value))}/s`,
+const UNITS = { thousandths: (value) => (value / 1000).toFixed(2), ns: (value) => value >= 1e9 ? `${(value / 1e9).toFixed(2)}s` : `${(value / 1e6).toFixed(1)}ms`, per_second: (value) => `${grouped(Math.round(value))}/s`,
   bytes: (value) => `${grouped(Math.round(value))} B`, count: (value) => grouped(Math.round(value)) };
 const COUNTED = { steps: "Events handled by all nodes.", commits: "Client commands committed and applied." };
 

@@ -3,6 +3,7 @@
 pub use crate::advice::MESSAGE_TRIGGER;
 pub use crate::bytes::format_bytes;
 pub use crate::file::condition::ALWAYS_TRUE;
+pub use crate::file::expect::parse_measure_value;
 pub use crate::file::short_names::{KNOWN_OPTIONS, section_of};
 pub use crate::model::action::degradation::{LinkEffect, LinkFault, Slowdown};
 pub use crate::model::action::message_trigger::{MessageStage, MessageTrigger};
@@ -15,7 +16,7 @@ pub use crate::model::annotations::{
 };
 pub use crate::model::capacity::{CapacityMeasure, CapacityPlan};
 pub use crate::model::claims::{Claim, claims_of, retain_claims};
-pub use crate::model::client_settings::{ClientRetries, ClientSettings};
+pub use crate::model::client_settings::{ClientRetries, ClientSettings, DEFAULT_CLIENT_TIMEOUT};
 pub use crate::model::disruption::{DISRUPTION_OPTION, members_imply_check_quorum};
 pub use crate::model::geography::{ClientPlace, Geography};
 pub use crate::model::measure::catalog::{

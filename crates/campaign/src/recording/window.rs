@@ -148,7 +148,8 @@ pub(crate) fn measure_behind(kind: ExpectationKind<'_>) -> Option<Measure> {
                 Some(Measure::Unavailability)
             }
             MeasureName::Basic(measure) => Some(measure),
-            MeasureName::PerRun(RunMeasure::LeaderChanges) | MeasureName::Capacity(_) => None,
+            MeasureName::PerRun(RunMeasure::UnansweredRequests) => Some(Measure::CommitLatency),
+            MeasureName::PerRun(_) | MeasureName::TransferTime | MeasureName::Capacity(_) => None,
         };
     }
     matches!(kind, ExpectationKind::CommittedAtLeast(_)).then_some(Measure::Unavailability)

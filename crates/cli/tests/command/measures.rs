@@ -182,7 +182,7 @@ fn every_measure_that_a_scenario_accepts_is_listed() {
         Vec::from_iter(list.lines().filter_map(|line| line.split(' ').next())),
         Vec::from_iter(accepted)
     );
-    assert_eq!(list.lines().count(), 12);
+    assert_eq!(list.lines().count(), 17);
 }
 
 #[test]
@@ -285,4 +285,91 @@ fn pass_says_that_an_outage_between_requests_is_not_counted() {
             }
         }
     }
+}
+
+#[test]
+fn transfer_measures_agree_with_the_completion_of_each_transfer() {
+    // The second target is down, and the run ends during the last transfer.
+    let fields = r#"settle: false, measure: ["transfer_time", "failed_transfers"], timeline: [
+        { at: "1s", as: { a: "follower", b: "follower" }, id: "first", do: { transfer: { to: "a" } } },
+        { at: "2s", do: { crash: { node: "b" } }, for: "2s" },
+        { at: "3s", id: "second", do: { transfer: { to: "b" } } },
+        { at: "7999500us", do: { transfer: {} } }],
+        expect: [{ finally: "completed(first) and not completed(second)" }]"#;
+    let folder = folder_with("measures-transfers", fields);
+    let (code, json, _) = run_in(&folder, "run a.json --seeds 5 --format json");
+    assert_eq!(code, 0, "{json}");
+    let json: Value = serde_json::from_str(&json).unwrap();
+    let runs = json["scenarios"][0]["per_seed"].as_array().unwrap();
+    assert_eq!(runs.len(), 5);
+    for run in runs {
+        assert_eq!([&run["failed_transfers"], &run["transfer_time_p50"]], [1, 500_000], "{run}");
+        let time = run["transfer_time_max"].as_u64().unwrap();
+        for (limit, expected_code) in [(time, 0), (time - 1, 3)] {
+            let expect = format!(r#"expect=[{{"finally": "completed(first) within {limit}ns"}}]"#);
+            let line = format!("run a.json --seed {} --set '{expect}'", run["seed"]);
+            assert_eq!(run_in(&folder, &line).0, expected_code, "{line}");
+        }
+    }
+}
+
+#[test]
+fn scripted_request_is_unanswered_if_it_is_refused_lost_or_late() {
+    let ask = |node| {
+        format!(r#"{{ at: "2s", do: {{ request: {{ node: "{node}", client: 1, what: {{ put: 0 }} }} }} }}"#)
+    };
+    let pause = |time| {
+        format!(r#"{{ at: "1999ms", as: "slow", do: {{ pause: {{ node: "all" }} }}, for: "{time}" }}"#)
+    };
+    let cut = r#"{ at: "1999ms", do: { isolate: { node: "leader" } } }"#;
+    for (timeline, expected) in [
+        (ask("leader"), 0),
+        (ask("follower"), 1),
+        (format!("{}, {}", pause("40ms"), ask("leader")), 0),
+        (format!("{}, {}", pause("600ms"), ask("leader")), 1),
+        (format!("{cut}, {}", ask("leader")), 1),
+    ] {
+        let fields = format!(r#"measure: ["unanswered_requests"], timeline: [{timeline}]"#);
+        let (_, text, errors) = run_in(&folder_with("measures-unanswered", &fields), "run a.json");
+        assert!(text.contains(&format!("unanswered requests: {expected}")), "{timeline}: {text}{errors}");
+    }
+}
+
+#[test]
+fn values_of_each_seed_are_those_of_running_it_alone() {
+    let fields = r#"clients: [{ count: 1, every: "100ms" }], timeline: [{ at: "2s", do: { crash: { node: "leader" } } }],
+        measure: ["commit_latency", "throughput", "terms", "messages_per_request"]"#;
+    let folder = folder_with("measures-per-seed", fields);
+    let scenario =
+        |line: &str| serde_json::from_str::<Value>(&run_in(&folder, line).1).unwrap()["scenarios"][0].take();
+    let campaign = scenario("fuzz a.json --seeds 4 --format json");
+    for seed in 1..=4 {
+        let (values, alone) =
+            (&campaign["per_seed"][seed - 1], scenario(&format!("run a.json --seed {seed} --format json")));
+        assert_eq!(values["seed"], seed.to_string());
+        for measure in alone["measures"].as_array().unwrap() {
+            let name = measure["measure"].as_str().unwrap();
+            if name == "commit_latency" {
+                assert_eq!(
+                    [&values["commit_latency_p90"], &values["commit_latency_max"]],
+                    [&measure["p90"], &measure["greatest"]]
+                );
+            } else {
+                assert_eq!(values[name], measure["greatest"], "{name}");
+            }
+        }
+    }
+}
+
+#[test]
+fn missed_bound_on_messages_is_explained_by_their_kinds() {
+    let fields = |limit| {
+        format!(r#"clients: [{{ count: 1, every: "100ms" }}], {}"#, bounded("messages_per_request", limit))
+    };
+    assert_eq!(run_in(&folder_with("measures-messages", &fields("30")), "run a.json").0, 0);
+    let (code, text, _) = run_in(&folder_with("measures-messages", &fields("2.5")), "why a.json");
+    assert!(
+        code == 3 && text.contains("at most 2.5") && unwrapped(&text).contains(" AppendEntries with "),
+        "{text}"
+    );
 }

@@ -84,7 +84,11 @@ impl Comparison<'_> {
         let mut fields = Vec::from_iter(row.variant.choices.iter().map(|choice| csv_text(choice)));
         fields.extend([status_label(row.status).1.to_owned(), row.variant.summary.totals.runs.to_string()]);
         for (column, cell) in self.columns.iter().zip(&row.cells) {
-            let divisor = if column.measure.quantity() == Quantity::Time { 1e9 } else { 1.0 };
+            let divisor = match column.measure.quantity() {
+                Quantity::Time => 1e9,
+                Quantity::Ratio => Quantity::RATIO_SCALE as f64,
+                Quantity::PerSecond | Quantity::Size | Quantity::Count => 1.0,
+            };
             let number = |value: Option<f64>| {
                 value.map(|value| (column.round(value) / divisor).to_string()).unwrap_or_default()
             };

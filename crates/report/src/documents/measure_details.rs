@@ -2,6 +2,7 @@
 
 use crate::encoding::big_numbers::DecimalString;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use whitewater_scenario::internal::{MeasureDetails, MeasureName, RunValue, Statistic};
 
 #[derive(Serialize, Deserialize)]
@@ -21,6 +22,35 @@ struct WorstRunJson {
     lowest: bool,
     value: u64,
     seed: DecimalString,
+}
+
+/// The values of one run, by the key of their statistic.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct SeedValuesJson {
+    seed: DecimalString,
+    #[serde(flatten)]
+    values: BTreeMap<String, u64>,
+}
+
+impl SeedValuesJson {
+    pub(crate) fn list(details: &MeasureDetails) -> Vec<Self> {
+        let to_json = |(seed, values): (&u64, &Vec<(Statistic, u64)>)| Self {
+            seed: DecimalString(*seed),
+            values: values.iter().map(|(statistic, value)| (statistic.key(), *value)).collect(),
+        };
+        details.per_seed.iter().map(to_json).collect()
+    }
+
+    /// Adds the run to `details`. The error is an unknown key.
+    pub(crate) fn restore(self, details: &mut MeasureDetails) -> Result<(), String> {
+        let mut values = Vec::new();
+        for (key, value) in self.values {
+            values.push((Statistic::from_key(&key).ok_or(key)?, value));
+        }
+        values.sort_unstable();
+        details.per_seed.insert(self.seed.0, values);
+        Ok(())
+    }
 }
 
 impl MeasureDetailsJson {

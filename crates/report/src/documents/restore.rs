@@ -303,6 +303,9 @@ fn restore_scenario(
         summary.missed_by.insert(expectation, RunCount { runs, seed: first_seed.0 });
     }
     let mut details = document.measure_details.map(|json| json.restore(parse_measure)).transpose()?;
+    for run in json.per_seed {
+        run.restore(details.get_or_insert_default()).map_err(|key| unknown_name_error("measure", &key))?;
+    }
     for json in document.bounds {
         let MeasureBound { measure, percent, bound } = restore_bound(&json)?;
         match measure.basic() {

@@ -5,6 +5,7 @@
 //! the field `env` depends on the machine, the clock or the number of threads.
 
 use crate::documents::comparison::ComparisonJson;
+use crate::documents::measure_details::SeedValuesJson;
 use crate::documents::totals::{ScenarioCountsJson, TotalsJson, scenario_counts_json, totals_json};
 use crate::encoding::big_numbers::{DecimalString, Digest};
 use crate::encoding::tagged::{TaggedLine, json_document, json_line};
@@ -22,6 +23,7 @@ use whitewater_campaign::internal::{EvaluatedExpectation, ExpectationStatus, eva
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::{Property, PropertyClass};
+use whitewater_scenario::internal::Measurements;
 use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
 
 #[doc(hidden)]
@@ -92,6 +94,8 @@ pub(crate) struct ScenarioResultJson {
     pub(crate) runs: RunCountsJson,
     pub(crate) expectations: Vec<ExpectationJson>,
     pub(crate) measures: Vec<MeasureStats>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) per_seed: Vec<SeedValuesJson>,
     /// For each violated property, the number of runs that violated it.
     pub(crate) found: Vec<ViolationCountJson>,
     pub(crate) not_observed: Vec<String>,
@@ -380,6 +384,7 @@ pub(crate) fn scenario_result_json(
         },
         expectations: expectations_json(subject, summary),
         measures: measure_stats(summary),
+        per_seed: Measurements::new(&summary.measures).details.map(SeedValuesJson::list).unwrap_or_default(),
         found: violation_counts(summary),
         not_observed: property_names(&summary.not_observed),
         waived: property_names(&summary.waived),

@@ -78,6 +78,7 @@ pub(crate) fn unit_name(measure: MeasureName) -> &'static str {
         Quantity::PerSecond => "per_second",
         Quantity::Size => "bytes",
         Quantity::Count => "count",
+        Quantity::Ratio => "thousandths",
     }
 }
 
@@ -331,6 +332,7 @@ pub(crate) fn format_short(measure: MeasureName, value: f64) -> String {
         Quantity::PerSecond => format!("{}/s", significant_digits(value)),
         Quantity::Size => measure.format_value(value as u64),
         Quantity::Count => significant_digits(value),
+        Quantity::Ratio => significant_digits(value / Quantity::RATIO_SCALE as f64),
     }
 }
 

@@ -5,6 +5,7 @@ use crate::file::distribution::DistributionSpec;
 use crate::file::probability::Probability;
 use crate::file::random_value::{MaybeRandom, Sampler};
 use crate::file::target::NodeSet;
+use crate::model::client_settings::DEFAULT_CLIENT_TIMEOUT;
 use crate::model::plan::{ClientPacing, ClientPlan};
 use crate::random::draws::Chance;
 use crate::syntax::path::JsonPath;
@@ -54,7 +55,7 @@ fn default_read_probability() -> MaybeRandom<Probability> {
 }
 
 fn default_response_timeout() -> MaybeRandom<DurationSpec> {
-    MaybeRandom::Constant(DurationSpec(500_000_000))
+    MaybeRandom::Constant(DurationSpec(DEFAULT_CLIENT_TIMEOUT))
 }
 
 impl ClientGroup {

@@ -83,6 +83,7 @@ pub(crate) fn for_bound(measure: MeasureName) -> String {
     let bound = match measure.quantity() {
         Quantity::Time => r#""percent": 100, "at_most": "1s""#,
         Quantity::Count => r#""percent": 100, "at_most": 1"#,
+        Quantity::Ratio => r#""percent": 100, "at_most": 10"#,
         Quantity::Size => r#""percent": 100, "at_most": "1MiB""#,
         Quantity::PerSecond => r#""percent": 0, "at_least": 10"#,
     };

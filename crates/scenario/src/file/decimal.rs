@@ -1,6 +1,6 @@
 //! Decimals in a scenario file, stored as fixed-point integers: `0.05` is 50,000,000 billionths.
 //!
-//! This is the only place where a scenario value is a float. The JSON parser returns `0.05` as a
+//! Apart from a bound on a ratio, only here is a scenario value a float. The JSON parser returns `0.05` as a
 //! float, which is rounded to an integer before any other code uses it. IEEE 754 specifies both the
 //! parsed value and the product, so the rounding is the same on every platform.
 

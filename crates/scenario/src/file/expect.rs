@@ -57,8 +57,8 @@ pub(crate) enum Expectation {
 pub(crate) struct MeasureBoundSpec {
     /// The measure. It is recorded even if `measure` omits it.
     pub(crate) what: MeasureName,
-    /// The percentile: 0 is the min, 50 the median and 100 the max. Default: 50, but the worst run for
-    /// `downtime`, `longest_outage` and `leader_changes`, and 100 for the measures that need `capacity`.
+    /// The percentile: 0 is the min, 50 the median and 100 the max. Default: 50, but the worst run for the
+    /// measures with one value per run other than `throughput`, and 100 for the measures that need `capacity`.
     #[schemars(extend("maximum" = 100))]
     pub(crate) percent: Option<u64>,
     /// The inclusive upper bound.
@@ -72,8 +72,10 @@ pub(crate) struct MeasureBoundSpec {
 pub(crate) enum MeasureLimit {
     /// A duration or a size.
     Text(String),
-    /// A count, or a rate per second.
+    /// A count, a rate per second or a ratio.
     Number(u64),
+    /// A ratio that is written with a decimal point, in its unit.
+    Ratio(u64),
 }
 
 impl MeasureLimit {
@@ -86,6 +88,16 @@ impl MeasureLimit {
                 let rate = text.strip_suffix("/s").and_then(|number| number.replace(',', "").parse().ok());
                 return rate.ok_or_else(|| wrong_kind("a rate per second: expected a whole number"));
             }
+            (Quantity::PerSecond, Self::Ratio(_)) => {
+                return Err(wrong_kind("a rate per second: expected a whole number"));
+            }
+            (Quantity::Ratio, Self::Number(number)) => {
+                return Ok(number.saturating_mul(Quantity::RATIO_SCALE));
+            }
+            (Quantity::Ratio, Self::Ratio(ratio)) => return Ok(*ratio),
+            (Quantity::Ratio, Self::Text(_)) => {
+                return Err(wrong_kind("a ratio: expected a number such as 6.5"));
+            }
             (Quantity::Count, _) => return Err(wrong_kind("a count: expected a whole number")),
             (Quantity::Time, _) => (parse_time, parse_size, "a duration: expected a value such as \"150ms\""),
             (Quantity::Size, _) => (parse_size, parse_time, "a size: expected a value such as \"5GB\""),
@@ -94,9 +106,19 @@ impl MeasureLimit {
             Self::Text(text) if wanted(text).is_ok() || other(text).is_err() => {
                 wanted(text).map_err(|error| error.to_string())
             }
-            Self::Text(_) | Self::Number(_) => Err(wrong_kind(expected)),
+            Self::Text(_) | Self::Number(_) | Self::Ratio(_) => Err(wrong_kind(expected)),
         }
     }
+}
+
+/// Reads a value of a measure as it is printed, such as `150ms` or `6.5`.
+///
+/// # Errors
+///
+/// Says what the measure's values look like.
+pub fn parse_measure_value(measure: MeasureName, text: &str) -> Result<u64, String> {
+    let number = serde_json::from_str(text).ok().filter(|_| !text.starts_with('"'));
+    number.unwrap_or_else(|| MeasureLimit::Text(text.to_owned())).value_for(measure)
 }
 
 type UnitParser = fn(&str) -> Result<u64, de::value::Error>;
@@ -157,7 +179,7 @@ impl Expectation {
             (None, min) => Bound::AtLeast(value(min.as_ref().expect("a missing limit was refused"))),
         };
         let default_percent = match (measure, bound) {
-            (MeasureName::Basic(_), _) => 50,
+            (MeasureName::Basic(_) | MeasureName::TransferTime, _) => 50,
             // A limit on downtime is meant for every run, not for half of them.
             (MeasureName::PerRun(_), Bound::AtMost(_)) => 100,
             (MeasureName::PerRun(_), Bound::AtLeast(_)) => 0,
@@ -197,7 +219,7 @@ impl Visitor<'_> for MeasureLimitVisitor {
     type Value = MeasureLimit;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a duration such as \"150ms\", a size such as \"5GB\", or a whole number")
+        f.write_str("a duration such as \"150ms\", a size such as \"5GB\", or a number")
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<MeasureLimit, E> {
@@ -206,5 +228,10 @@ impl Visitor<'_> for MeasureLimitVisitor {
 
     fn visit_u64<E: de::Error>(self, number: u64) -> Result<MeasureLimit, E> {
         Ok(MeasureLimit::Number(number))
+    }
+
+    fn visit_f64<E: de::Error>(self, number: f64) -> Result<MeasureLimit, E> {
+        let ratio = (number >= 0.0).then(|| (number * Quantity::RATIO_SCALE as f64).round() as u64);
+        ratio.map(MeasureLimit::Ratio).ok_or_else(|| E::invalid_value(de::Unexpected::Float(number), &self))
     }
 }

@@ -140,8 +140,8 @@ impl ScenarioFile {
             retries: self.retries(),
             geography,
             outage_threshold: self.outage_threshold.map_or(DEFAULT_OUTAGE_THRESHOLD, |threshold| threshold.0),
-            measures: self.measure.iter().filter_map(|measure| measure.per_run()).collect(),
-            bounds: bounds.filter(|bound| bound.measure.per_run().is_some()).collect(),
+            measures: self.measure.iter().copied().filter(|measure| measure.is_client_setting()).collect(),
+            bounds: bounds.filter(|bound| bound.measure.is_client_setting()).collect(),
         }
     }
 

@@ -475,8 +475,8 @@ impl JsonSchema for MeasureLimit {
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         let duration_schema = generator.subschema_for::<DurationSpec>();
         json_schema!({
-            "description": "A duration, a size, or a whole number for a count or a rate per second.",
-            "anyOf": [duration_schema, generator.subschema_for::<Size>(), {"type": "integer", "minimum": 0}],
+            "description": "A duration, a size, a whole number for a count or a rate per second, or any number for `messages_per_request`.",
+            "anyOf": [duration_schema, generator.subschema_for::<Size>(), {"type": "number", "minimum": 0}],
         })
     }
 }

@@ -1,13 +1,16 @@
 //! What a scenario says about its clients and their measures that [`Plan`](crate::plan::Plan) has no field for.
 
 use crate::model::geography::Geography;
-use crate::model::measure::catalog::{MeasureBound, RunMeasure};
+use crate::model::measure::catalog::{MeasureBound, MeasureName};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use whitewater_check::types::Nanos;
 
 /// Above the latency of most healthy clusters, and no longer than an outage that ends with an election usually is.
 pub(crate) const DEFAULT_OUTAGE_THRESHOLD: Nanos = 150_000_000;
+
+/// How long a client waits for a response, unless the scenario says otherwise.
+pub const DEFAULT_CLIENT_TIMEOUT: Nanos = 500_000_000;
 
 /// How clients look for the leader.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Deserialize, JsonSchema)]
@@ -48,7 +51,7 @@ impl ClientRetries {
     }
 }
 
-/// The settings of a plan's clients, and the measures that have one value per run.
+/// The settings of a plan's clients, and the measures that neither the plan nor its `capacity` can name.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ClientSettings {
     /// How the clients look for the leader.
@@ -58,7 +61,7 @@ pub struct ClientSettings {
     /// Longer outages count as downtime.
     pub outage_threshold: Nanos,
     /// What to measure.
-    pub measures: Vec<RunMeasure>,
+    pub measures: Vec<MeasureName>,
     /// The bounds on these measures.
     pub bounds: Vec<MeasureBound>,
 }

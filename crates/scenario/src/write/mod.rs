@@ -102,7 +102,9 @@ pub(crate) fn format_plan(
 
 fn add_measures_and_expectations(file_json: &mut Json, plan: &Plan) {
     let (clients, capacity) = (client_settings_of(plan), capacity_of(plan).cloned().unwrap_or_default());
-    let measures = (clients.measures.into_iter().map(MeasureName::PerRun))
+    let measures = clients
+        .measures
+        .into_iter()
         .chain(plan.measures.iter().copied().map(MeasureName::Basic))
         .chain(capacity.measures.into_iter().map(MeasureName::Capacity));
     add_field_if_nonempty(
@@ -208,6 +210,7 @@ fn measure_bound_to_json(measure: MeasureName, percent: u8, bound: Bound) -> Jso
         Quantity::Time => duration_to_json(limit),
         Quantity::Size => size_to_json(limit),
         Quantity::PerSecond | Quantity::Count => number_to_json(limit),
+        Quantity::Ratio => Json::Scalar(measure.format_value(limit)),
     };
     let mut json =
         json_object([("what", Json::string(measure.name())), ("percent", number_to_json(percent.into()))]);

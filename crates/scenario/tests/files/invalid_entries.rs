@@ -234,7 +234,7 @@ const EXPECTATION_CASES: &[ErrorCase] = &[
     ),
     (r#"{ "measured": { "what": "election_time", "at_most": 9 } }"#, 54, "`election_time` is a duration", ""),
     (r#"{ "measured": { "what": "election_time", "at_most": "9" } }"#, 54, "expected a unit", ""),
-    (r#"{ "measured": { "what": "election_time", "at_most": -9 } }"#, 54, "or a whole number", ""),
+    (r#"{ "measured": { "what": "election_time", "at_most": -9 } }"#, 54, "or a number", ""),
     (
         r#"{ "measured": { "what": "throughput", "percent": 101, "at_most": 9 } }"#,
         51,

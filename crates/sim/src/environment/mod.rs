@@ -42,6 +42,7 @@ use crate::record::actions::ActionLog;
 use crate::record::admin_requests::AdminCounts;
 use crate::record::contents::{RecordContent, TraceAttachments};
 use crate::record::digest::Digest;
+use crate::record::request_outcomes::AdminRequestLog;
 use crate::record::trace::{NodeLog, RecordDetail, RecordKind};
 use crate::record::trace_buffer::Trace;
 use crate::record::uncaught_errors::UncaughtErrors;
@@ -284,8 +285,8 @@ impl Environment {
     }
 
     /// Ends the measures, at the end of `run_for` or of a run that did not get there.
-    pub(crate) fn stop_measuring(&mut self) {
-        self.metrics.stop(self.now);
+    pub(crate) fn stop_measuring(&mut self, admin_requests: &AdminRequestLog) {
+        self.metrics.stop(self.now, &self.network, admin_requests);
     }
 
     /// The current time, and the current step of `node`.

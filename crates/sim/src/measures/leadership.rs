@@ -8,7 +8,7 @@ use crate::measures::outages::Durations;
 use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{At, Nanos, NodeId, Term};
-use whitewater_scenario::plan::Timing;
+use whitewater_scenario::plan::Plan;
 use whitewater_scenario::text::nodes_in_mask;
 
 /// A message between nodes, as it is received.
@@ -57,6 +57,9 @@ pub(crate) struct LeadershipTracker {
     pub failovers: Durations,
     pub replacements: Durations,
     pub leader_changes: u64,
+    /// How often `highest_term` has risen. Some systems skip terms, so its value would not tell.
+    pub terms: u64,
+    highest_term: Term,
     /// The committed configuration.
     pub members: Membership,
     pub quorum_sizes: QuorumSizes,
@@ -79,7 +82,8 @@ pub(crate) struct LeadershipTracker {
 
 impl LeadershipTracker {
     /// Prepares for another run, keeping the allocations.
-    pub(super) fn reset(&mut self, node_count: u8, members: Membership, timing: &Timing) {
+    pub(super) fn reset(&mut self, plan: &Plan) {
+        let node_count = plan.nodes;
         self.contacts.clear();
         self.contacts.resize(node_count.into(), 0);
         self.candidacies.clear();
@@ -87,8 +91,9 @@ impl LeadershipTracker {
         self.firsts_since_contact.clear();
         self.firsts_since_contact.resize(node_count.into(), [None; 2]);
         *self = Self {
-            members,
-            timeouts: (timing.election_timeout_min, timing.election_timeout_max),
+            members: plan.initial_members().unwrap_or(Membership::with_first_voters(node_count.into())),
+            highest_term: plan.stored.iter().map(|state| state.term).max().unwrap_or(0),
+            timeouts: (plan.timing.election_timeout_min, plan.timing.election_timeout_max),
             elections: self.elections.take_cleared(),
             failovers: self.failovers.take_cleared(),
             replacements: self.replacements.take_cleared(),
@@ -101,6 +106,10 @@ impl LeadershipTracker {
 
     /// Records that a node's role or term has changed.
     pub(super) fn on_role_change(&mut self, at: At, old_role: Role, role: Role, term: Term) {
+        if term > self.highest_term {
+            self.highest_term = term;
+            self.terms += 1;
+        }
         let is_same_term = self.leader.is_some_and(|leader| leader.term == term);
         self.on_stop(at.node, at.time, if is_same_term { Stop::Resignation } else { Stop::StepDown });
         match role {

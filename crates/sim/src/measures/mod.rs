@@ -3,19 +3,23 @@
 pub(crate) mod bounds;
 mod leadership;
 mod outages;
+mod transfers;
 
 pub(crate) use leadership::Delivery;
 
+use crate::net::network::Network;
+use crate::record::request_outcomes::AdminRequestLog;
 use leadership::{LeadershipTracker, Stop};
 use outages::OutageTracker;
 use std::collections::BTreeMap;
 use std::ops::Range;
+use transfers::TransferMeasures;
 use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{At, Nanos, NodeId, Term};
 use whitewater_scenario::internal::{
-    ClientSettings, MeasureBound, MeasureDetails, MeasureName, Measurements, RunMeasure, RunValue, Statistic,
-    track_bound,
+    ClientSettings, MeasureBound, MeasureDetails, MeasureName, Measurements, Quantity, RunMeasure, RunValue,
+    Statistic, track_bound,
 };
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::{Expect, Plan};
@@ -29,6 +33,8 @@ pub(crate) struct RunMetrics {
     outages: OutageTracker,
     leadership: LeadershipTracker,
     throughput: Histogram,
+    transfers: TransferMeasures,
+    message_count: u64,
     /// The values of the requested measures that need `capacity`.
     pub capacity_histograms: BTreeMap<MeasureName, Histogram>,
 }
@@ -39,9 +45,8 @@ impl RunMetrics {
         // A plan that was built in code can bound a measure without listing it.
         self.is_collecting =
             !plan.measures.is_empty() || !settings.measures.is_empty() || basic_bounds(plan).next().is_some();
-        self.outages.reset(settings.outage_threshold);
-        let members = plan.initial_members().unwrap_or(Membership::with_first_voters(plan.nodes.into()));
-        self.leadership.reset(plan.nodes, members, &plan.timing);
+        self.outages.reset(settings.outage_threshold, &plan.clients);
+        self.leadership.reset(plan);
         self.throughput.clear();
         for MeasureBound { measure, bound, .. } in basic_bounds(plan) {
             track_bound(self.histogram_mut(measure.basic().expect("the plan names only these")), bound);
@@ -141,11 +146,13 @@ impl RunMetrics {
     }
 
     /// Stops measuring, unless that has happened.
-    pub(crate) fn stop(&mut self, now: Nanos) {
+    pub(crate) fn stop(&mut self, now: Nanos, network: &Network, admin_requests: &AdminRequestLog) {
         if std::mem::take(&mut self.is_collecting) {
             self.leadership.finish(now, self.outages.has_waiting_clients());
             self.outages.finish(now);
             self.throughput.add(self.outages.answers_per_second(now));
+            self.transfers = TransferMeasures::new(admin_requests, self.leadership.timeouts.1, now);
+            self.message_count = network.sent_count();
         }
     }
 
@@ -193,11 +200,18 @@ impl RunMetrics {
             RunMeasure::Downtime => outages.had_requests.then(|| outages.outages.histogram.sum() as u64),
             RunMeasure::LongestOutage => outages.had_requests.then_some(outages.longest_outage),
             RunMeasure::LeaderChanges => Some(self.leadership.leader_changes),
+            RunMeasure::Terms => Some(self.leadership.terms),
+            RunMeasure::UnansweredRequests => (outages.request_count > 0).then_some(outages.unanswered_count),
+            RunMeasure::MessagesPerRequest => {
+                (self.message_count * Quantity::RATIO_SCALE).checked_div(outages.request_count)
+            }
+            RunMeasure::FailedTransfers => self.transfers.failures,
         }
     }
 
-    /// The requested measures of a run that has stopped, as a verdict holds them.
-    pub(crate) fn results(&self, plan: &Plan) -> Vec<(Measure, Histogram)> {
+    /// The requested measures of a run that has stopped, as a verdict holds them. A run is complete if it has reached the
+    /// end of `run_for`.
+    pub(crate) fn results(&self, plan: &Plan, is_complete: bool) -> Vec<(Measure, Histogram)> {
         let mut measures = plan.measures.clone();
         for measure in basic_bounds(plan).filter_map(|bound| bound.measure.basic()) {
             if !measures.contains(&measure) {
@@ -207,12 +221,18 @@ impl RunMetrics {
         let mut results =
             Vec::from_iter(measures.into_iter().map(|measure| (measure, self.histogram(measure).clone())));
         let mut histograms = self.capacity_histograms.clone();
-        for &measure in &self.settings.measures {
-            let (name, mut histogram) = (MeasureName::PerRun(measure), Histogram::default());
+        for &name in &self.settings.measures {
+            let mut histogram = Histogram::default();
             for bound in self.settings.bounds.iter().filter(|bound| bound.measure == name) {
                 track_bound(&mut histogram, bound.bound);
             }
-            if let Some(value) = self.value_of(measure) {
+            if name == MeasureName::TransferTime {
+                for period in &self.transfers.periods {
+                    histogram.add(period.end - period.start);
+                }
+            } else if let MeasureName::PerRun(measure) = name
+                && let Some(value) = self.value_of(measure)
+            {
                 histogram.add(value);
             }
             histograms.insert(name, histogram);
@@ -229,7 +249,11 @@ impl RunMetrics {
             let value = all.get(&statistic.measure)?.quantile(statistic.percent)?;
             Some((statistic, RunValue { value, seed: plan.seed }))
         };
+        let seed_values = all.keys().copied().flat_map(Statistic::per_seed).filter_map(value_in_run);
+        let seed_values = seed_values.map(|(statistic, run)| (statistic, run.value)).collect();
         let details = MeasureDetails {
+            // A run that ends early would look as if it had fewer outages.
+            per_seed: BTreeMap::from_iter(is_complete.then_some((plan.seed, seed_values))),
             worst_runs: statistics.filter_map(value_in_run).collect(),
             // A scenario with a fixed seed has only one run, whose verdict decides.
             bounds: if plan.free { self.settings.bounds.clone() } else { Vec::new() },

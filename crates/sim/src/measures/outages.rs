@@ -7,7 +7,9 @@
 
 use std::ops::Range;
 use whitewater_check::types::Nanos;
+use whitewater_scenario::internal::DEFAULT_CLIENT_TIMEOUT;
 use whitewater_scenario::measure::Histogram;
+use whitewater_scenario::plan::ClientPlan;
 
 /// A request that has no answer yet.
 #[derive(Clone, Copy, Debug)]
@@ -92,11 +94,17 @@ pub(crate) struct OutageTracker {
     /// When faults first left no quorum during the start-up.
     pub blocked_at: Option<Nanos>,
     pub had_requests: bool,
+    /// All requests, scripted ones and those of the start-up included.
+    pub request_count: u64,
+    /// The requests that had no result within their client's timeout.
+    pub unanswered_count: u64,
     /// How many requests that were first sent after the start-up have been answered.
     answer_count: u64,
     /// Whether an outage above the threshold was cut off by the end of the run.
     pub ends_in_outage: bool,
     threshold: Nanos,
+    /// The timeout of each group of clients.
+    timeouts: Vec<Nanos>,
     /// Indexed by session.
     waits: Vec<Option<Wait>>,
     /// The number of the workload's waiting requests that count, and how many of them are writes.
@@ -111,11 +119,14 @@ pub(crate) struct OutageTracker {
 
 impl OutageTracker {
     /// Prepares for another run, keeping the allocations.
-    pub(super) fn reset(&mut self, threshold: Nanos) {
+    pub(super) fn reset(&mut self, threshold: Nanos, clients: &[ClientPlan]) {
+        self.timeouts.clear();
+        self.timeouts.extend(clients.iter().map(|group| group.timeout));
         self.waits.clear();
         self.abandoned.iter_mut().for_each(Vec::clear);
         *self = Self {
             threshold,
+            timeouts: std::mem::take(&mut self.timeouts),
             latencies: self.latencies.take_cleared(),
             outages: self.outages.take_cleared(),
             waits: std::mem::take(&mut self.waits),
@@ -157,6 +168,7 @@ impl OutageTracker {
             self.waits.resize(session as usize + 1, None);
         }
         self.waits[session as usize] = Some(Wait { sent_at: now, counts_from: None, is_read, group });
+        self.request_count += 1;
         if let Some(group) = group {
             self.had_requests = true;
             self.abandoned.resize_with(self.abandoned.len().max(group + 1), Vec::new);
@@ -204,6 +216,9 @@ impl OutageTracker {
         let group = self.group_of(session);
         if let Some(start) = self.end_wait(session) {
             self.latencies.add(start..now);
+            if now - start > self.timeout_of(group) {
+                self.unanswered_count += 1;
+            }
             // A scripted request overtakes nothing: no further ones follow it to show when the next outage begins.
             if group.is_some() {
                 self.latest_read.answered = self.latest_read.answered.max(Some(start));
@@ -234,9 +249,16 @@ impl OutageTracker {
         self.waiting_count > self.waiting_write_count && !self.latest_read.is_overtaken()
     }
 
-    /// Records that a scripted request was refused, which is neither an answer nor a wait.
+    /// Records that a scripted request was refused, which has no latency and will never have a result.
     pub(super) fn on_final_refusal(&mut self, session: u32) {
-        self.end_wait(session);
+        if self.end_wait(session).is_some() {
+            self.unanswered_count += 1;
+        }
+    }
+
+    /// A scripted client never times out, so it is held to the default.
+    fn timeout_of(&self, group: Option<usize>) -> Nanos {
+        group.map_or(DEFAULT_CLIENT_TIMEOUT, |group| self.timeouts[group])
     }
 
     fn group_of(&self, session: u32) -> Option<usize> {
@@ -263,6 +285,7 @@ impl OutageTracker {
     fn count_abandoned(&mut self, group: usize, now: Nanos) {
         for start in self.abandoned[group].drain(..) {
             self.latencies.add(start..now);
+            self.unanswered_count += 1;
         }
     }
 
@@ -295,8 +318,12 @@ impl OutageTracker {
         if self.measured_from.is_none() {
             self.give_up_on_start_up(0);
         }
-        for start in self.waits.iter().flatten().filter_map(|wait| wait.counts_from) {
+        for wait in self.waits.iter().flatten() {
+            let Some(start) = wait.counts_from else { continue };
             self.latencies.add(start..now);
+            if now - start > self.timeout_of(wait.group) {
+                self.unanswered_count += 1;
+            }
         }
         for group in 0..self.abandoned.len() {
             self.count_abandoned(group, now);

@@ -17,7 +17,8 @@ const MS: Nanos = 1_000_000;
 
 impl Script {
     fn new() -> Self {
-        let text = r#"{ version: 1, name: "a", nodes: 5, run_for: "1s", measure: ["downtime", "longest_outage",
+        let text = r#"{ version: 1, name: "a", nodes: 5, run_for: "1s", clients: [{ count: 1, every: "1s" }, { count: 1, every: "1s" }],
+            measure: ["downtime", "longest_outage",
             "leader_changes", "election_time", "failover_time", "replacement_time", "commit_latency", "unavailability", "throughput"] }"#;
         let plan = Scenario::parse("a.json", text).expect("the scenario is valid").plan(1);
         let mut metrics = RunMetrics::default();
@@ -63,9 +64,14 @@ impl Script {
         self.metrics.on_request(session, is_read, Some(0), time * MS);
     }
 
+    fn stop(&mut self, time: u64) {
+        self.metrics.stop(time * MS, &Network::default(), &AdminRequestLog::default());
+    }
+
     /// The number of samples and their max.
     fn result(&self, name: &str) -> (u64, Option<u64>) {
-        let (results, measure) = (self.metrics.results(&self.plan), MeasureName::from_name(name).unwrap());
+        let (results, measure) =
+            (self.metrics.results(&self.plan, true), MeasureName::from_name(name).unwrap());
         let histogram = Measurements::of_run(&results).histograms[&measure];
         let unit = if matches!(name, "leader_changes" | "throughput") { 1 } else { MS };
         (histogram.count(), histogram.max().map(|max| max / unit))
@@ -88,7 +94,7 @@ fn isolated_candidate_is_not_an_election() {
     script.becomes(0, Role::Candidate, 4, 200);
     script.heartbeat(4, &[1, 2], 950);
     script.becomes(0, Role::Candidate, 5, 990);
-    script.metrics.stop(1_000 * MS);
+    script.stop(1_000);
     assert_eq!([script.result("election_time"), script.result("failover_time")], [(0, None); 2]);
 }
 
@@ -171,7 +177,7 @@ fn unfinished_election_and_failover_count_until_the_end() {
     let mut script = Script::with_leader();
     script.metrics.on_crash(NodeId(4), 100 * MS);
     script.becomes(0, Role::Candidate, 4, 300);
-    script.metrics.stop(1_000 * MS);
+    script.stop(1_000);
     let results = ["election_time", "failover_time", "replacement_time"].map(|name| script.result(name));
     assert_eq!(results, [(1, Some(700)), (1, Some(900)), (1, Some(900))]);
 }
@@ -197,7 +203,7 @@ fn answered_read_ends_an_outage_only_if_no_write_is_waiting() {
         script.asks(0, other_is_read, 0);
         script.asks(1, true, 0);
         script.metrics.on_answer(1, true, 400 * MS);
-        script.metrics.stop(700 * MS);
+        script.stop(700);
         script.result("longest_outage").1
     };
     assert_eq!([longest_outage(false), longest_outage(true)], [Some(700), Some(400)]);
@@ -209,7 +215,7 @@ fn start_up_is_left_out_unless_faults_delay_it_or_it_never_ends() {
         let mut script = Script::new();
         script.asks(0, false, 50);
         event(&mut script);
-        script.metrics.stop(1_000 * MS);
+        script.stop(1_000);
         script.result("downtime").1
     };
     assert_eq!(downtime(|_| {}), Some(950));
@@ -235,7 +241,7 @@ fn metrics_record_no_samples_after_the_fault_phase_ends() {
         script.metrics.on_answer(0, false, time * MS);
     }
     script.asks(0, false, 500);
-    script.metrics.stop(2_000 * MS);
+    script.stop(2_000);
     script.metrics.on_answer(0, false, 3_000 * MS);
     let results = ["unavailability", "commit_latency", "throughput"].map(|name| script.result(name));
     assert_eq!(results, [(1, Some(1_500)), (8, Some(1_500)), (1, Some(3))]);

@@ -123,6 +123,11 @@ impl Network {
         self.links[from.slot() * self.node_count + to.slot()].last_sent_sequence
     }
 
+    /// How many messages the nodes have sent each other, lost ones included.
+    pub(crate) fn sent_count(&self) -> u64 {
+        self.links.iter().map(|link| u64::from(link.last_sent_sequence)).sum()
+    }
+
     /// Decides whether and when a message arrives. Also returns the message's sequence number on the
     /// link.
     #[inline(always)]

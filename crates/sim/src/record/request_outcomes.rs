@@ -6,15 +6,42 @@ use whitewater_check::membership::Membership;
 use whitewater_check::types::{Nanos, NodeId, Term};
 use whitewater_scenario::plan::MembershipChange;
 
+/// The time limit for a leadership transfer, in maximum election timeouts. A leader aborts a
+/// transfer after one timeout (thesis §3.10), and the target's election may take another. A later
+/// election win is not attributed to the transfer.
+const TRANSFER_LIMIT_ELECTION_TIMEOUTS: u64 = 2;
+
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TransferRequest {
     recipient: NodeId,
     target: NodeId,
-    requested_at: Nanos,
+    pub requested_at: Nanos,
     pub refused: bool,
     pub aborted: bool,
-    /// Whether the transfer target was the next node to become leader.
-    pub completed: bool,
+    /// The next node to become leader, and when it did.
+    next_election: Option<(NodeId, Nanos)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TransferOutcome {
+    Pending,
+    /// The target became leader at this time.
+    Succeeded(Nanos),
+    Failed,
+}
+
+impl TransferRequest {
+    pub(crate) fn outcome(&self, max_election_timeout: Nanos, now: Nanos) -> TransferOutcome {
+        let limit = max_election_timeout.saturating_mul(TRANSFER_LIMIT_ELECTION_TIMEOUTS);
+        let is_in_time = |time: Nanos| !self.refused && time - self.requested_at <= limit;
+        match self.next_election {
+            Some((winner, time)) if winner == self.target && is_in_time(time) => {
+                TransferOutcome::Succeeded(time)
+            }
+            None if !self.aborted && is_in_time(now) => TransferOutcome::Pending,
+            Some(_) | None => TransferOutcome::Failed,
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -132,7 +159,7 @@ impl AdminRequestLog {
             requested_at,
             refused: false,
             aborted: false,
-            completed: false,
+            next_election: None,
         });
     }
 
@@ -185,14 +212,11 @@ impl AdminRequestLog {
 
     /// Records that `node` has become leader, which completes the pending transfers to that node.
     #[cold]
-    pub(crate) fn on_leader_elected(&mut self, node: NodeId) {
+    pub(crate) fn on_leader_elected(&mut self, node: NodeId, now: Nanos) {
         // Only the first election after a transfer request can complete the transfer.
-        for transfer in self.transfers[self.finalized_transfer_count..]
-            .iter_mut()
-            .filter(|request| request.target == node)
-        {
-            transfer.completed = true;
-            self.unfinished_transfer.take_if(|(target, _)| *target == node);
+        for transfer in &mut self.transfers[self.finalized_transfer_count..] {
+            transfer.next_election = Some((node, now));
+            self.unfinished_transfer.take_if(|(target, _)| *target == node && transfer.target == node);
         }
         self.finalize_transfers();
     }

@@ -70,8 +70,9 @@ pub(super) fn build_verdict<S: System>(
     let linearizability_result =
         if needs_linearizability_search { world.check_linearizability() } else { None };
     let exceeded_limit = describe_exceeded_limit(world, ending, settings);
-    world.environment.stop_measuring();
-    let measures = world.environment.metrics.results(&world.plan);
+    world.environment.stop_measuring(&world.admin_requests);
+    let measures =
+        world.environment.metrics.results(&world.plan, world.environment.action_reports.is_complete);
     let ReportableFailures { violation, liveness_violation: stalled, mut expectations, causes } = world
         .collect_failures(
             panic_finding,

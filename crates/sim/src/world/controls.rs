@@ -30,7 +30,7 @@ const OUTDATED_GRACE_ELECTION_TIMEOUTS: Nanos = 2;
 impl<S: System> World<S> {
     /// Takes the measures and the expectations of the fault phase, before any fault is repaired.
     pub(crate) fn end_fault_phase(&mut self) {
-        self.environment.stop_measuring();
+        self.environment.stop_measuring(&self.admin_requests);
         self.environment.action_reports.is_complete = true;
         self.evaluate_before_recovery();
         if self.environment.capacity.is_limited {

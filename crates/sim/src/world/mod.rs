@@ -647,7 +647,7 @@ impl<S: System> World<S> {
         // Most steps skip this block. The non-short-circuiting `|` makes that a single branch.
         if role_or_term_changed | self.monitors.step_down.is_tracking(node) {
             if role_or_term_changed && observation.role == Role::Leader {
-                self.admin_requests.on_leader_elected(node);
+                self.admin_requests.on_leader_elected(node, self.environment.now);
                 if let Some(replica) = &self.replicas[node.slot()] {
                     self.observed_design.on_election(node, replica, &observation);
                 }

@@ -10,8 +10,13 @@ use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Runner;
 use whitewater_systems::SYSTEMS;
 
-/// Every file asks for these: five of its clients, and four of its leaders.
-const MEASURES: [&str; 9] = [
+/// Every file asks for these: those that need no `capacity`.
+const MEASURES: [&str; 14] = [
+    "terms",
+    "unanswered_requests",
+    "messages_per_request",
+    "failed_transfers",
+    "transfer_time",
     "downtime",
     "longest_outage",
     "commit_latency",

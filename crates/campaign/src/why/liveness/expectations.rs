@@ -8,6 +8,7 @@ use crate::recording::window::measure_behind;
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{format_admin_request, format_log_end, format_millis, format_ordinal};
 use crate::why::liveness::outage::{describe_interference, describe_node_fault, describe_outage};
+use crate::why::liveness::traffic::{describe_traffic, is_about_traffic};
 use crate::why::network::describe_partition;
 use crate::why::priority::Priority;
 use crate::why::window::{has_start, is_at_edge};
@@ -46,6 +47,14 @@ impl Explainer<'_> {
             // If the expected event never happened, there is no step to point at, so summarize the run instead.
             if !is_explained && self.lines.is_empty() {
                 self.show_run_overview();
+            }
+            // A window has only a part of the messages.
+            if matches!(kind, ExpectationKind::Percentile(measure, _) if is_about_traffic(measure))
+                && self.recording.omitted.is_none()
+            {
+                let end_pos = self.measurement_end_pos();
+                let text = describe_traffic(&self.recording.trace().records()[..=end_pos]);
+                self.add_line(Priority::UNMET_EXPECTATION, end_pos, "", (LineTopic::FinalState, text));
             }
         }
     }

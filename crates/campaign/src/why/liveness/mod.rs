@@ -16,6 +16,7 @@
 //! | the crashes that the simulator causes after fault injection ends | `recovery_phase` |
 //! | an unmet expectation | `expectations` |
 //! | where the time of an outage went | `outage`, `obstacles` |
+//! | which messages were sent | `traffic` |
 
 mod capacity;
 mod chain;
@@ -36,4 +37,5 @@ mod slow_nodes;
 pub(super) mod slow_progress;
 mod stalled_cluster;
 mod stuck_requests;
+mod traffic;
 mod vote_refusals;

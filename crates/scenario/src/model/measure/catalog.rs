@@ -23,11 +23,27 @@ pub enum RunMeasure {
     LongestOutage,
     /// The number of elections won after the first.
     LeaderChanges,
+    /// The number of times that the highest term rose.
+    Terms,
+    /// The number of requests that had no answer in time.
+    UnansweredRequests,
+    /// The messages between nodes, divided by the requests.
+    MessagesPerRequest,
+    /// The number of leadership transfers that did not make their target the leader.
+    FailedTransfers,
 }
 
 impl RunMeasure {
     /// All of them.
-    pub const ALL: [Self; 3] = [Self::Downtime, Self::LongestOutage, Self::LeaderChanges];
+    pub const ALL: [Self; 7] = [
+        Self::Downtime,
+        Self::LongestOutage,
+        Self::LeaderChanges,
+        Self::Terms,
+        Self::UnansweredRequests,
+        Self::MessagesPerRequest,
+        Self::FailedTransfers,
+    ];
 }
 
 /// Any measure.
@@ -37,6 +53,8 @@ pub enum MeasureName {
     PerRun(RunMeasure),
     /// One of the public enum.
     Basic(Measure),
+    /// The duration of each successful leadership transfer.
+    TransferTime,
     /// One that needs `capacity`.
     Capacity(CapacityMeasure),
 }
@@ -52,13 +70,23 @@ pub enum Quantity {
     Size,
     /// A number of events.
     Count,
+    /// A quotient of two counts, in units of 1 / [`Quantity::RATIO_SCALE`].
+    Ratio,
+}
+
+impl Quantity {
+    /// The value that stands for a ratio of 1.
+    pub const RATIO_SCALE: u64 = 1_000;
 }
 
 impl MeasureName {
     /// All measures, in the order in which reports list them.
     pub fn all() -> impl Iterator<Item = Self> {
         let per_run = RunMeasure::ALL.map(Self::PerRun).into_iter();
-        per_run.chain(Measure::ALL.map(Self::Basic)).chain(CapacityMeasure::ALL.map(Self::Capacity))
+        per_run
+            .chain(Measure::ALL.map(Self::Basic))
+            .chain([Self::TransferTime])
+            .chain(CapacityMeasure::ALL.map(Self::Capacity))
     }
 
     /// The measure with this name in scenario files.
@@ -73,8 +101,9 @@ impl MeasureName {
         if let Self::Basic(measure) = self { Some(measure) } else { None }
     }
 
-    pub(crate) fn per_run(self) -> Option<RunMeasure> {
-        if let Self::PerRun(measure) = self { Some(measure) } else { None }
+    /// Returns true if a plan keeps the measure and its bounds in its `ClientSettings`.
+    pub(crate) fn is_client_setting(self) -> bool {
+        matches!(self, Self::PerRun(_) | Self::TransferTime)
     }
 
     pub(crate) fn of_capacity(self) -> Option<CapacityMeasure> {
@@ -88,6 +117,11 @@ impl MeasureName {
             Self::PerRun(RunMeasure::Downtime) => "downtime",
             Self::PerRun(RunMeasure::LongestOutage) => "longest_outage",
             Self::PerRun(RunMeasure::LeaderChanges) => "leader_changes",
+            Self::PerRun(RunMeasure::Terms) => "terms",
+            Self::PerRun(RunMeasure::UnansweredRequests) => "unanswered_requests",
+            Self::PerRun(RunMeasure::MessagesPerRequest) => "messages_per_request",
+            Self::PerRun(RunMeasure::FailedTransfers) => "failed_transfers",
+            Self::TransferTime => "transfer_time",
             Self::Basic(measure) => measure.name(),
             Self::Capacity(measure) => measure.name(),
         }
@@ -106,6 +140,21 @@ impl MeasureName {
             Self::PerRun(RunMeasure::LeaderChanges) => {
                 "The number of elections won after the first, by any node; one value per run."
             }
+            Self::PerRun(RunMeasure::Terms) => {
+                "The number of times that the highest term of any node rose, with or without a winner; one value per run."
+            }
+            Self::PerRun(RunMeasure::UnansweredRequests) => {
+                "The number of requests without a result within their client's `timeout`; one value per run."
+            }
+            Self::PerRun(RunMeasure::MessagesPerRequest) => {
+                "All messages sent between nodes, divided by the clients' requests; one value per run."
+            }
+            Self::PerRun(RunMeasure::FailedTransfers) => {
+                "The number of leadership transfers that did not elect their target; one value per run."
+            }
+            Self::TransferTime => {
+                "Time from the request for a leadership transfer until it elects its target."
+            }
             Self::Basic(measure) => measure.description(),
             Self::Capacity(measure) => measure.description(),
         }
@@ -115,9 +164,18 @@ impl MeasureName {
     #[must_use]
     pub fn quantity(self) -> Quantity {
         match self {
-            Self::PerRun(RunMeasure::LeaderChanges) => Quantity::Count,
+            Self::PerRun(
+                RunMeasure::LeaderChanges
+                | RunMeasure::Terms
+                | RunMeasure::UnansweredRequests
+                | RunMeasure::FailedTransfers,
+            ) => Quantity::Count,
+            Self::PerRun(RunMeasure::MessagesPerRequest) => Quantity::Ratio,
             Self::Basic(measure) if measure.unit() == Unit::PerSecond => Quantity::PerSecond,
-            Self::PerRun(_) | Self::Basic(_) | Self::Capacity(CapacityMeasure::CatchUpTime) => Quantity::Time,
+            Self::PerRun(RunMeasure::Downtime | RunMeasure::LongestOutage)
+            | Self::Basic(_)
+            | Self::TransferTime
+            | Self::Capacity(CapacityMeasure::CatchUpTime) => Quantity::Time,
             Self::Capacity(CapacityMeasure::LinkBytes | CapacityMeasure::LinkQueue) => Quantity::Size,
         }
     }
@@ -130,6 +188,7 @@ impl MeasureName {
             Quantity::PerSecond => format!("{value}/s"),
             Quantity::Size => format_bytes(value),
             Quantity::Count => value.to_string(),
+            Quantity::Ratio => (value as f64 / Quantity::RATIO_SCALE as f64).to_string(),
         }
     }
 }
@@ -185,6 +244,36 @@ impl Statistic {
         let is_low_worse = measure.quantity() == Quantity::PerSecond;
         Self { measure, percent: if is_low_worse { 0 } else { 100 }, is_low_worse }
     }
+
+    /// The statistics that describe a measure in one run: its only value, or else its median and its max.
+    pub fn per_seed(measure: MeasureName) -> impl Iterator<Item = Self> {
+        let lower_percentiles: &[u8] = match measure {
+            MeasureName::PerRun(_) | MeasureName::Basic(Measure::Throughput) => &[],
+            // One slow request decides the max, and a fault that delays a fifth of them leaves the median alone.
+            MeasureName::Basic(Measure::CommitLatency) => &[50, 90],
+            MeasureName::Basic(_) | MeasureName::TransferTime | MeasureName::Capacity(_) => &[50],
+        };
+        let extreme = Self::extreme_of(measure);
+        lower_percentiles.iter().map(move |&percent| Self { percent, ..extreme }).chain([extreme])
+    }
+
+    /// The name in JSON of one of [`Statistic::per_seed`], such as `terms` or `commit_latency_p50`.
+    #[must_use]
+    pub fn key(self) -> String {
+        let name = self.measure.name();
+        match self.percent {
+            _ if Self::per_seed(self.measure).count() == 1 => name.to_owned(),
+            100 => format!("{name}_max"),
+            percent => format!("{name}_p{percent}"),
+        }
+    }
+
+    /// The inverse of [`Statistic::key`].
+    #[must_use]
+    pub fn from_key(key: &str) -> Option<Self> {
+        let measures = MeasureName::all().filter(|measure| key.starts_with(measure.name()));
+        measures.flat_map(Self::per_seed).find(|statistic| statistic.key() == key)
+    }
 }
 
 /// A run's value of a [`Statistic`].
@@ -196,6 +285,9 @@ pub struct RunValue {
     pub seed: u64,
 }
 
+/// A campaign keeps each run's values for so many seeds, so that its memory and its reports stay bounded.
+const MAX_LISTED_SEEDS: usize = 1_000;
+
 /// The results of one or more runs, apart from the histograms of each [`Measure`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MeasureDetails {
@@ -205,6 +297,8 @@ pub struct MeasureDetails {
     pub bounds: Vec<MeasureBound>,
     /// The worst run by each measure's extreme, and by each bounded percentile.
     pub worst_runs: BTreeMap<Statistic, RunValue>,
+    /// The values of [`Statistic::per_seed`] for the lowest seeds whose runs reached the end of `run_for`.
+    pub per_seed: BTreeMap<u64, Vec<(Statistic, u64)>>,
     /// Whether a client of the workload sent a request. Otherwise the absence of outages means nothing.
     pub had_requests: bool,
     /// The longest wait for the first leader that was not measured.
@@ -231,6 +325,12 @@ impl MeasureDetails {
             let worst = self.worst_runs.entry(*statistic).or_insert(*run);
             if badness(run) > badness(worst) {
                 *worst = *run;
+            }
+        }
+        for (seed, values) in &other.per_seed {
+            self.per_seed.insert(*seed, values.clone());
+            if self.per_seed.len() > MAX_LISTED_SEEDS {
+                self.per_seed.pop_last();
             }
         }
         self.had_requests |= other.had_requests;

@@ -1,7 +1,7 @@
 //! Records when the requests sent by a timeline action complete, so that a scenario can refer to
 //! the action by its ID in a `completed(ID)` condition.
 
-use crate::record::request_outcomes::AdminRequestLog;
+use crate::record::request_outcomes::{AdminRequestLog, TransferOutcome};
 use crate::replica::System;
 use crate::world::World;
 use std::ops::Range;
@@ -9,11 +9,6 @@ use whitewater_check::types::{Command, Nanos};
 use whitewater_scenario::internal::{DecodedAction, timeline_actions};
 use whitewater_scenario::plan::{Action, AdminRequest, Plan, Target};
 use whitewater_scenario::predicate::StateDependencies;
-
-/// The time limit for a leadership transfer, in maximum election timeouts. A leader aborts a
-/// transfer after one timeout (thesis §3.10), and the target's election may take another. A later
-/// election win is not attributed to the transfer.
-const TRANSFER_LIMIT_ELECTION_TIMEOUTS: u64 = 2;
 
 /// Tracks the completion of the timeline actions that have an ID.
 #[derive(Debug)]
@@ -219,10 +214,7 @@ impl<S: System> World<S> {
                 &self.expectation_watcher.completions.tracked_actions[i];
             let CompletionState::Pending { kind, request_range, requested_at } = state else { continue };
             let elapsed = self.environment.now - requested_at;
-            if request_range
-                .clone()
-                .all(|request_index| self.is_request_complete(*kind, request_index, elapsed))
-            {
+            if request_range.clone().all(|request_index| self.is_request_complete(*kind, request_index)) {
                 self.expectation_watcher.completions.tracked_actions[i].state =
                     CompletionState::Completed { elapsed };
                 self.expectation_watcher.completions.pending_count -= 1;
@@ -230,7 +222,7 @@ impl<S: System> World<S> {
             } else if response_time.is_none()
                 && request_range.clone().all(|request_index| {
                     self.is_refused_or_aborted(*kind, request_index)
-                        || self.is_request_complete(*kind, request_index, elapsed)
+                        || self.is_request_complete(*kind, request_index)
                 })
             {
                 // A refusal counts as a response, but the action stays pending because a retry may still succeed.
@@ -253,14 +245,14 @@ impl<S: System> World<S> {
         }
     }
 
-    fn is_request_complete(&self, kind: RequestKind, request_index: usize, elapsed: Nanos) -> bool {
+    fn is_request_complete(&self, kind: RequestKind, request_index: usize) -> bool {
         match kind {
             RequestKind::DiskReplacement => self.admin_requests.disk_replacements[request_index].completed,
             RequestKind::MembershipChange => self.admin_requests.membership_changes[request_index].completed,
             RequestKind::LeadershipTransfer => {
-                self.admin_requests.transfers[request_index].completed
-                    && !self.admin_requests.transfers[request_index].refused
-                    && elapsed <= TRANSFER_LIMIT_ELECTION_TIMEOUTS * self.plan.timing.election_timeout_max
+                let transfer = &self.admin_requests.transfers[request_index];
+                let outcome = transfer.outcome(self.plan.timing.election_timeout_max, self.environment.now);
+                matches!(outcome, TransferOutcome::Succeeded(_))
             }
             RequestKind::ClientCommand => self
                 .environment

@@ -35,7 +35,7 @@ fn stormy_scenario(system: &str, clients: &str, loss: f64, other_fault: &str) ->
             {{ do: {{ isolate: {{ node: "leader", one_way: "in" }} }}, for: {{ uniform: ["100ms", "2s"] }} }},
             {{ do: {other_fault} }}] }}],
         measure: ["downtime", "longest_outage", "leader_changes", "election_time", "failover_time", "replacement_time",
-            "commit_latency", "unavailability", "throughput"] }}"#
+            "commit_latency", "unavailability", "throughput", "terms", "unanswered_requests", "messages_per_request"] }}"#
     ))
 }
 

@@ -1,9 +1,10 @@
-//! Computes every measure from a run's trace, slowly and straight from its definition in the manual.
+//! Computes the measures of clients, leaders and messages from a run's trace, slowly and straight from its definition in the manual.
 
 use std::collections::BTreeMap;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Command, Nanos, NodeId};
 use whitewater_scenario::plan::{ClientPacing, Plan};
+use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::Verdict;
 
@@ -42,7 +43,37 @@ pub(super) fn samples(
     let is_waiting_at_end = requests.iter().any(|request| request.waits_until == plan.run_for);
     let mut samples = Trace { plan, records: &records }.leadership_samples(is_waiting_at_end);
     let if_requested = |value| if requests.is_empty() { Vec::new() } else { vec![value] };
+    let is_unanswered = |request: &&Request| {
+        let is_abandoned = request.answered_at.is_none() && request.waits_until < plan.run_for;
+        request
+            .counts_from
+            .is_some_and(|from| is_abandoned || request.waits_until - from > plan.clients[0].timeout)
+    };
+    let is_sent = |record: &&Record| {
+        let event = record.event();
+        matches!(
+            event,
+            TraceEvent::Sent { .. }
+                | TraceEvent::Lost { .. }
+                | TraceEvent::Cut { .. }
+                | TraceEvent::Dropped { .. }
+                | TraceEvent::Held { .. }
+        )
+    };
+    let message_count = records.iter().filter(is_sent).count() as u64;
+    let terms = records
+        .iter()
+        .filter(|record| matches!(record.what, RecordKind::Became(_)))
+        .map(|record| u64::from(record.term));
+    let mut highest_terms = vec![plan.stored.iter().map(|state| state.term).max().unwrap_or(0)];
+    for term in terms {
+        highest_terms.push(term.max(highest_terms[highest_terms.len() - 1]));
+    }
+    highest_terms.dedup();
     samples.extend([
+        ("terms", vec![highest_terms.len() as u64 - 1]),
+        ("unanswered_requests", if_requested(requests.iter().filter(is_unanswered).count() as u64)),
+        ("messages_per_request", if_requested(message_count * 1_000 / requests.len().max(1) as u64)),
         ("longest_outage", if_requested(lengths.iter().copied().max().unwrap_or(0))),
         ("downtime", if_requested(long_outages.iter().sum())),
         ("unavailability", long_outages),
