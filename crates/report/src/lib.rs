@@ -6,6 +6,7 @@
 //! | `sections` | the text about one scenario and its failures |
 //! | `overview` | one run on one screen |
 //! | `comparison` | the variants of a scenario, side by side |
+//! | `baseline` | a system's recorded measures, and how later runs compare with them |
 //! | `documents` | the JSON of `run`, `fuzz` and `merge`, written and read |
 //! | `ci` | [`junit`], [`github`] and [`markdown`] |
 //! | `commands` | the output of the other subcommands |
@@ -18,6 +19,7 @@
 //! Output is deterministic: equal results give equal text. This crate reads no clock and no files,
 //! and leaves colours and line wrapping to the caller.
 
+mod baseline;
 mod ci;
 mod commands;
 mod comparison;

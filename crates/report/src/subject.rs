@@ -2,6 +2,7 @@
 //! builds the commands that reproduce the scenario's runs.
 
 use crate::text::format::printable;
+use std::collections::BTreeMap;
 use std::fmt;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::seeds::SeedRange;
@@ -169,7 +170,12 @@ impl Subject {
     /// Returns the command that reruns this scenario with `seed`, followed by `extra_args`.
     #[must_use]
     pub fn rerun_command(&self, seed: u64, extra_args: &str) -> String {
-        self.format_run_command(&format!("--seed {seed}"), extra_args)
+        self.format_command("run", &format!("--seed {seed}"), extra_args)
+    }
+
+    /// Like [`Subject::rerun_command`], but the command explains the run.
+    pub(crate) fn why_command(&self, seed: u64, extra_args: &str) -> String {
+        self.format_command("why", &format!("--seed {seed}"), extra_args)
     }
 
     /// Returns the command that reproduces the run of `seed` and prints its trace. For a capsule (saved
@@ -193,7 +199,7 @@ impl Subject {
     pub fn rerun_all_command(&self) -> String {
         match (self.seeds.first(), self.seeds.last()) {
             (first, last) if first == last => self.rerun_command(first, ""),
-            (_, _) => self.format_run_command(&format!("--seeds {}", self.seeds.to_argument()), ""),
+            (_, _) => self.format_command("run", &format!("--seeds {}", self.seeds.to_argument()), ""),
         }
     }
 
@@ -230,10 +236,10 @@ impl Subject {
             .collect()
     }
 
-    fn format_run_command(&self, seed_args: &str, extra_args: &str) -> String {
+    fn format_command(&self, subcommand: &str, seed_args: &str, extra_args: &str) -> String {
         let CommandOptions { program, overrides, settings, stop_early, judge: checks_linearizability } =
             &self.asked;
-        let mut command_line = format!("{program} run {} {seed_args}", shell_quote(&self.file));
+        let mut command_line = format!("{program} {subcommand} {} {seed_args}", shell_quote(&self.file));
         settings.iter().for_each(|setting| command_line += &format!(" --set {}", shell_quote(setting)));
         // Otherwise `run` would compare the variants, none of which is this scenario.
         if !self.scenario.variants().is_empty() {
@@ -257,6 +263,32 @@ impl Subject {
         }
         command_line
     }
+}
+
+/// The min and max value of each option of the system under test in these scenarios.
+pub(crate) fn option_ranges<'a>(subjects: impl Iterator<Item = &'a Subject>) -> BTreeMap<String, (u64, u64)> {
+    let mut ranges = BTreeMap::new();
+    for subject in subjects {
+        for system_config in subject.scenario.system_configs() {
+            let system_override =
+                subject.asked.overrides.system.as_ref().filter(|name| **name != system_config.name);
+            for (name, value) in
+                system_override.map(|name| system_config.for_system(name)).unwrap_or(system_config).options
+            {
+                let name = name.rsplit('.').next().unwrap_or_default().to_owned();
+                let (min, max) = ranges.entry(name).or_insert((value, value));
+                (*min, *max) = (value.min(*min), value.max(*max));
+            }
+        }
+    }
+    ranges
+}
+
+pub(crate) fn describe_option_ranges(ranges: BTreeMap<String, (u64, u64)>) -> impl Iterator<Item = String> {
+    let describe = |(name, (min, max))| {
+        if min == max { format!("{name}={min}") } else { format!("{name}={min}..{max}") }
+    };
+    ranges.into_iter().map(describe)
 }
 
 /// Quotes a word for the shell if needed.

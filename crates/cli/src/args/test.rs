@@ -47,6 +47,9 @@ pub(crate) struct TestArgs {
     /// Accept every failure, and list each in whitewater.toml with its number of runs
     #[arg(long, conflicts_with_all = ["regressions", "only", "shard", "resume", "fail_fast", "no_known_failures"])]
     pub(crate) record_known_failures: bool,
+    /// Write the measures to whitewater-baseline.json; later tests fail if they are clearly worse
+    #[arg(long, conflicts_with_all = ["regressions", "limit", "shard", "resume", "fail_fast"])]
+    pub(crate) record_baseline: bool,
     /// Do not shrink the worst failure
     #[arg(long)]
     pub(crate) no_shrink: bool,

@@ -1,5 +1,6 @@
 //! Loads scenarios, applies the options, and pairs each scenario with its seeds and its system.
 
+pub(crate) mod baseline;
 pub(crate) mod batches;
 pub(crate) mod limitations;
 pub(crate) mod load;

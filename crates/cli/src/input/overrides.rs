@@ -3,6 +3,7 @@
 use crate::args::OverrideArgs;
 use crate::error::CliError;
 use crate::files::names::resolve_name_in;
+use crate::input::baseline::BaselineSlot;
 use crate::input::project::{ProjectAdaptation, required_features};
 use crate::input::selection::select_system;
 use crate::project::Project;
@@ -74,9 +75,24 @@ impl ScenarioOverrides {
     /// Returns the text of a suite scenario such as `suite/small`, adapted to the system under test,
     /// or the reason why that system cannot run the scenario. `None` if `name` is not in the suite.
     pub(super) fn suite_scenario_text(&self, name: &str) -> Option<Result<String, String>> {
-        let text = suite::adapted_text(name, &self.selected_system, uses_default_config(&self.args))?;
+        let mut text = suite::adapted_text(name, &self.selected_system, uses_default_config(&self.args))?;
+        if suite::is_baseline_scenario(name) {
+            text = text.and_then(|text| Ok(suite::stretch_schedule(&text, self.time_scale()?)));
+        }
         let has_preset = self.args.settings.iter().any(|setting| setting.starts_with("preset="));
         Some(text.map(|text| if has_preset { suite::adapt_to_preset(&text) } else { text }))
+    }
+
+    /// Every command takes the scale from the project's baseline, so that it repeats the runs of `test`.
+    fn time_scale(&self) -> Result<u64, String> {
+        let Some(project) = self.args.project.as_ref().filter(|_| self.args.time_scale.is_none()) else {
+            return Ok(self.args.time_scale.unwrap_or(1));
+        };
+        let slot = BaselineSlot::new(project, self.selected_system.name);
+        let baseline = slot.read().map_err(|_| {
+            format!("this scenario needs {}, which is unreadable; `test` says why", slot.file.display())
+        })?;
+        Ok(baseline.map_or(1, |baseline| baseline.time_scale()))
     }
 
     /// Parses a scenario with all overrides applied. Also returns the reason to skip the scenario, if

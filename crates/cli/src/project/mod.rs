@@ -31,6 +31,8 @@ pub(crate) struct Project {
     pub(crate) file: PathBuf,
     /// The folder that contains the project file. Empty for the current directory.
     pub(crate) folder: PathBuf,
+    /// The runner's test for which the file was read.
+    pub(crate) test_name: Option<String>,
     pub(crate) program: Option<String>,
     pub(crate) system: Option<String>,
     /// The commands that start the components, by project key.

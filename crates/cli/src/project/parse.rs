@@ -90,6 +90,7 @@ impl<'a> TomlReader<'a> {
             table.get("assume").and_then(|item| self.read_assumptions(item)).unwrap_or_default();
         Some(Project {
             file: file.to_owned(),
+            test_name: test_name.map(str::to_owned),
             program,
             component_commands,
             system,

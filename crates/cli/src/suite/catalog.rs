@@ -55,7 +55,7 @@ pub(super) enum FeatureRequirement {
     BuiltInRaft,
 }
 
-const NEEDS_MEMBERSHIP_CHANGES: FeatureRequirement = FeatureRequirement::AllOptions(&["members"]);
+pub(super) const NEEDS_MEMBERSHIP_CHANGES: FeatureRequirement = FeatureRequirement::AllOptions(&["members"]);
 const NEEDS_ANY_OPTIONAL_FEATURE: FeatureRequirement =
     FeatureRequirement::AnyOption(&["pre_vote", "check_quorum", "read_index", "lease_reads"]);
 
@@ -227,6 +227,10 @@ impl SuiteScenario {
     /// A short scripted scenario that exists only in the suite.
     pub(super) const fn with_text(name: &'static str, text: &'static str) -> Self {
         Self { own_text: Some(text), ..scripted_scenario(name, 1_000) }
+    }
+
+    pub(super) const fn taking_steps(self, steps_per_run: u64) -> Self {
+        Self { steps_per_run, program_steps_per_run: steps_per_run, ..self }
     }
 
     const fn keeping_expectations(self) -> Self {

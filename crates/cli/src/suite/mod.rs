@@ -4,13 +4,15 @@
 //! printed by the test reproduces the same run.
 
 mod adapt;
+pub(crate) mod baseline;
 mod catalog;
 #[cfg(test)]
 mod coverage;
 pub(crate) mod features;
 mod probe;
 
-pub(crate) use adapt::{adapt_to_preset, adapted_options};
+pub(crate) use adapt::{adapt_to_preset, adapted_options, stretch_schedule};
+pub(crate) use baseline::BASELINE_SCENARIOS;
 pub(crate) use catalog::{SUITE_SCENARIOS, SuiteScenario};
 pub(crate) use probe::FeatureProbe;
 
@@ -22,6 +24,7 @@ pub(crate) fn find_scenario(name: &str) -> Option<&'static SuiteScenario> {
     let feature_checks = features::FEATURE_CHECKS.into_iter().chain([&features::BASIC_CHECK]);
     SUITE_SCENARIOS
         .iter()
+        .chain(BASELINE_SCENARIOS)
         .chain(feature_checks.map(|check| &check.scenario))
         .find(|scenario| scenario.name() == name)
 }
@@ -29,6 +32,11 @@ pub(crate) fn find_scenario(name: &str) -> Option<&'static SuiteScenario> {
 /// Returns true if the suite has a scenario with this name.
 pub(crate) fn has_scenario(name: &str) -> bool {
     find_scenario(name).is_some()
+}
+
+/// Returns true if this is the full name of a scenario that `test` runs only for a baseline.
+pub(crate) fn is_baseline_scenario(name: &str) -> bool {
+    BASELINE_SCENARIOS.iter().any(|scenario| Some(scenario.name()) == name.strip_prefix("suite/"))
 }
 
 /// Returns a suite scenario's text, adapted to `system`, or the reason why that system cannot run
@@ -54,6 +62,7 @@ pub(crate) fn default_text(name: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::Value;
     use whitewater_campaign::support::unsupported_parts;
     use whitewater_scenario::scenario::Scenario;
     use whitewater_sim::run::Settings;
@@ -62,7 +71,7 @@ mod tests {
     #[test]
     fn every_bundled_system_supports_the_suite_scenarios_adapted_to_it() {
         for system in SYSTEMS {
-            for text in SUITE_SCENARIOS.iter().filter_map(|suite_scenario| {
+            for text in SUITE_SCENARIOS.iter().chain(BASELINE_SCENARIOS).filter_map(|suite_scenario| {
                 adapted_text(&suite_scenario.qualified_name(), system, true)?.ok()
             }) {
                 let scenario = Scenario::parse("fitted", &text).unwrap();
@@ -72,9 +81,34 @@ mod tests {
     }
 
     #[test]
+    fn stretching_reaches_every_time_in_the_schedule_of_a_baseline_scenario() {
+        fn durations(json: &Value) -> Vec<String> {
+            let text = json.to_string();
+            let is_duration =
+                |word: &&str| word.starts_with(|c: char| c.is_ascii_digit()) && word.ends_with('s');
+            text.split(['"', '-']).filter(is_duration).map(str::to_owned).collect()
+        }
+        for scenario in BASELINE_SCENARIOS {
+            let text = default_text(&scenario.qualified_name()).unwrap();
+            let [before, after] = [1, 10]
+                .map(|factor| serde_json::from_str::<Value>(&stretch_schedule(&text, factor)).unwrap());
+            for field in ["run_for", "clients", "timeline", "chaos"] {
+                let tenfold =
+                    |time: &String| if time == "0ms" { time.clone() } else { time.replace("ms", "0ms") };
+                assert!(durations(&before[field]).iter().all(|time| time.ends_with("ms")), "{scenario:?}");
+                assert_eq!(
+                    durations(&after[field]),
+                    Vec::from_iter(durations(&before[field]).iter().map(tenfold))
+                );
+            }
+            assert_eq!(before["network"], after["network"]);
+        }
+    }
+
+    #[test]
     #[expect(clippy::disallowed_methods, reason = "it tests the runs themselves")]
     fn built_in_raft_passes_each_suite_scenario_in_about_the_estimated_steps() {
-        for suite_scenario in SUITE_SCENARIOS {
+        for suite_scenario in SUITE_SCENARIOS.iter().chain(BASELINE_SCENARIOS) {
             let text = match adapted_text(&suite_scenario.qualified_name(), &SYSTEMS[0], true).unwrap() {
                 Ok(text) => text,
                 Err(reason) if suite_scenario.name() == "replacements" => {

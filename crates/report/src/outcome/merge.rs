@@ -125,7 +125,7 @@ pub fn conflict(base: &TestReport, other: &TestReport) -> Option<String> {
         return Some(reason);
     }
     if base.suite != other.suite {
-        return Some("the profiles, budgets, first seeds or tested features differ".to_owned());
+        return Some("the profiles, budgets, first seeds, baselines or tested features differ".to_owned());
     }
     if let Some(kind) = kinds().find(|kind| has_different_component(base, other, kind)) {
         return Some(format!("the {}s, or their budgets or seeds, differ", kind.noun));

@@ -10,6 +10,6 @@
 
 pub(super) mod attempts;
 pub(crate) mod regressions;
-pub(super) mod rerun;
+pub(crate) mod rerun;
 pub(super) mod saved_failures;
 mod variations;

@@ -8,6 +8,7 @@ use crate::project::{Project, TestProfile};
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_components::internal::{ComponentKind, Target, kinds};
+use whitewater_report::internal::BASELINE_SEEDS;
 use whitewater_scenario::internal::client_settings_of;
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Expect};
 use whitewater_scenario::scenario::Scenario;
@@ -33,6 +34,9 @@ const PROFILE_BUDGET_FACTORS: [(&str, u64); 3] = [("default", 1), ("ci", 10), ("
 /// The user's own scenarios share an extra step budget, equal to the built-in suite's budget
 /// divided by this value.
 const PROJECT_BUDGET_DIVISOR: u64 = 4;
+
+/// So do the scenarios of a baseline.
+const BASELINE_BUDGET_DIVISOR: u64 = 5;
 
 /// The estimated number of steps per node and simulated second in a user-written scenario.
 const STEPS_PER_NODE_SECOND: u64 = 200;
@@ -148,21 +152,24 @@ impl TestBudget {
         self.seeds_for(runs.max(if has_metric_bounds { MIN_SEEDS_FOR_QUANTILE_BOUNDS } else { 1 }))
     }
 
+    /// Returns the number of seeds for each scenario of a baseline, if one seed of all takes `steps_per_seed` steps.
+    pub(super) fn baseline_runs(&self, steps_per_seed: u64) -> u64 {
+        self.runs_within_budget_share(steps_per_seed.max(1), 1, BASELINE_BUDGET_DIVISOR)
+            .clamp(1, BASELINE_SEEDS)
+    }
+
     /// Returns the first `runs` seeds, of which there must be at least one.
     fn seeds_for(&self, runs: u64) -> SeedRange {
         let first_seed = self.first_seed.min(u64::MAX - (runs - 1));
         SeedRange::new(first_seed, first_seed + (runs - 1)).expect("there is at least one run")
     }
 
-    /// Returns the seed range for a user-written scenario, one of `scenario_count` that share a budget equally.
-    pub(super) fn project_scenario_seeds(&self, scenario: &Scenario, scenario_count: u64) -> SeedRange {
+    /// Returns the number of runs of a user-written scenario, one of `scenario_count` that share a budget equally.
+    pub(super) fn project_scenario_runs(&self, scenario: &Scenario, scenario_count: u64) -> u64 {
         let plan = scenario.plan(1);
         let run_seconds = plan.run_for / 1_000_000_000 + 1;
         let steps_per_run = run_seconds * u64::from(plan.nodes) * STEPS_PER_NODE_SECOND;
-        self.seed_range(
-            scenario,
-            self.runs_within_budget_share(steps_per_run, 1, PROJECT_BUDGET_DIVISOR * scenario_count),
-        )
+        self.runs_within_budget_share(steps_per_run, 1, PROJECT_BUDGET_DIVISOR * scenario_count)
     }
 }
 

@@ -1,6 +1,7 @@
 //! `test`: runs the saved regression tests, the state machine, the log store, the project's own scenarios and the
 //! built-in scenario suite as one campaign.
 
+mod baseline;
 mod budget;
 mod gaps;
 mod known_failures;
@@ -12,6 +13,7 @@ use crate::campaign::engine::Campaign;
 use crate::campaign::part::Part;
 use crate::campaign::retry::regressions::{RegressionTarget, save_regressions};
 use crate::campaign::scope::{Scope, names_raft, reject_cluster_options};
+use crate::commands::test::baseline::{BaselineUse, measure_time_scale};
 use crate::commands::test::budget::TestBudget;
 use crate::commands::test::known_failures::record_known_failures;
 use crate::component::start_components;
@@ -24,12 +26,12 @@ use crate::input::systems::select_system;
 use crate::output::eprint;
 use crate::project::Project;
 use crate::project::discover::runner_of;
-use crate::suite::{self, FeatureProbe, SUITE_SCENARIOS, SuiteScenario};
+use crate::suite::{self, BASELINE_SCENARIOS, FeatureProbe, SUITE_SCENARIOS, SuiteScenario};
 use std::sync::atomic::AtomicBool;
 use whitewater_campaign::shard::Shard;
 use whitewater_components::internal::ComponentScenario;
 use whitewater_report::format::pluralize;
-use whitewater_report::internal::SuiteExt;
+use whitewater_report::internal::{BASELINE_SEEDS, SuiteExt, takes_part_in_baseline};
 use whitewater_report::subject::{shell_quote, start_message};
 use whitewater_report::test_report::Suite;
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
@@ -46,10 +48,7 @@ pub(crate) fn test(
     stop_flag: &AtomicBool,
 ) -> Result<Exit, CliError> {
     let project = global_args.project.as_ref();
-    if test_args.record_known_failures && project.is_none() {
-        return Err(CliError::usage("--record-known-failures needs a project file")
-            .with_help("create whitewater.toml, which may be empty, or pass --project"));
-    }
+    check_project_for_recording(test_args, project)?;
     let names_raft = names_raft(&test_args.changes, global_args, systems);
     let system = system_under_test(test_args, global_args, systems, names_raft)?;
     let components =
@@ -60,9 +59,12 @@ pub(crate) fn test(
     // A component that `--only` leaves out is not named in the result.
     parts.retain(|part| part.has_seeds() || test_args.regressions);
     let tested_components = &Vec::from_iter(parts.iter().map(ComponentPart::kind));
+    let baseline = BaselineUse::new(test_args, global_args, system, || {
+        measure_time_scale(test_args, program, systems, stop_flag)
+    })?;
     let mut probe = system.map(FeatureProbe::new);
     let (scenarios, suite_size) = match &mut probe {
-        Some(probe) => load_cluster_scenarios(test_args, global_args, program, systems, probe)?,
+        Some(probe) => load_cluster_scenarios(test_args, global_args, program, systems, probe, &baseline)?,
         None => (Vec::new(), SuiteSize::default()),
     };
     project.map_or(Ok(()), |project| check_skipped_names(project, &scenarios))?;
@@ -70,10 +72,23 @@ pub(crate) fn test(
     let command_options = fuzz_args.runs.command_options(program);
     let mut rows = prepare_scenarios(&scenarios, None, &command_options, systems)?;
     let all_jobs = build_jobs(&rows, &test_args.folder.report_dir);
-    let suite =
-        plan_suite(&mut rows, &suite_size, system.zip(probe.as_mut()), &budget, test_args, global_args);
+    let suite = plan_suite(
+        &mut rows,
+        &suite_size,
+        system.zip(probe.as_mut()),
+        &budget,
+        &baseline,
+        test_args,
+        global_args,
+    );
     if rows.is_empty() && parts.is_empty() && !test_args.regressions {
-        let message = "nothing ran: no scenario is selected; `test -v` lists them";
+        let lacks_baseline = baseline.time_scale().is_none()
+            && BASELINE_SCENARIOS.iter().any(|suite_entry| test_args.selects(&suite_entry.qualified_name()));
+        let message = if lacks_baseline && !test_args.only.is_empty() {
+            "nothing ran: the selected scenarios need a baseline; record one with --record-baseline"
+        } else {
+            "nothing ran: no scenario is selected; `test -v` lists them"
+        };
         return Err(CliError::unprefixed(Exit::NothingRan, [message]));
     }
     check_name_filters(test_args, &scenarios)?;
@@ -112,8 +127,21 @@ pub(crate) fn test(
         if let Some(project) = project.filter(|_| test_args.record_known_failures) {
             record_known_failures(report, project, global_args.test_name.as_deref())?;
         }
-        save_regressions(report, global_args)
+        save_regressions(report, global_args)?;
+        baseline.save(report)
     })
+}
+
+fn check_project_for_recording(test_args: &TestArgs, project: Option<&Project>) -> Result<(), CliError> {
+    let flags = [
+        (test_args.record_known_failures, "--record-known-failures"),
+        (test_args.record_baseline, "--record-baseline"),
+    ];
+    match flags.into_iter().find(|(is_given, _)| *is_given && project.is_none()) {
+        None => Ok(()),
+        Some((_, flag)) => Err(CliError::usage(format!("{flag} needs a project file"))
+            .with_help("create whitewater.toml, which may be empty, or pass --project")),
+    }
 }
 
 /// Selects the cluster's scenarios and gives them their seeds. The result lists what they leave untested.
@@ -122,6 +150,7 @@ fn plan_suite(
     size: &SuiteSize,
     system: Option<(&SystemEntry, &mut FeatureProbe)>,
     budget: &TestBudget,
+    baseline: &BaselineUse,
     test_args: &TestArgs,
     global_args: &GlobalArgs,
 ) -> Suite {
@@ -130,7 +159,20 @@ fn plan_suite(
         gaps::record_untested_features(&mut suite, rows, system, probe);
     }
     global_args.project.iter().for_each(|project| record_excluded_faults(&mut suite, project));
-    assign_seeds(rows, budget, size.total_budget_shares, test_args.only.is_empty(), &mut suite);
+    let baseline_runs = match baseline {
+        BaselineUse::Absent(_) => 0,
+        BaselineUse::Compare(_) => budget.baseline_runs(size.baseline_steps),
+        // It is recorded rarely, and its size decides what every later test can show.
+        BaselineUse::Record(..) => BASELINE_SEEDS,
+    };
+    assign_seeds(
+        rows,
+        budget,
+        size.total_budget_shares,
+        baseline_runs,
+        test_args.only.is_empty(),
+        &mut suite,
+    );
     match test_args.regressions {
         true => rows.clear(),
         false => filter_scenarios(rows, size.unloaded_count, test_args, budget, &mut suite),
@@ -142,6 +184,7 @@ fn plan_suite(
     if !uses_default_config(&test_args.changes) && rows.iter().any(has_performance_bounds) {
         suite.add_coverage_gap("performance bounds", "they apply only without [options], [assume] and --set");
     }
+    baseline.add_to(&mut suite);
     // Add this warning last, so that it is printed directly above the final result.
     record_unused_project(&mut suite, global_args);
     suite
@@ -151,6 +194,8 @@ fn plan_suite(
 #[derive(Default)]
 struct SuiteSize {
     total_budget_shares: u64,
+    /// The steps that one seed of each baseline scenario takes.
+    baseline_steps: u64,
     unloaded_count: usize,
 }
 
@@ -161,13 +206,20 @@ fn load_cluster_scenarios(
     program: &str,
     systems: &[SystemEntry],
     probe: &mut FeatureProbe,
+    baseline: &BaselineUse,
 ) -> Result<(Vec<LoadedScenario>, SuiteSize), CliError> {
-    let mut suite_entries: Vec<&SuiteScenario> =
-        SUITE_SCENARIOS.iter().filter(|suite_entry| suite_entry.missing_feature(probe).is_none()).collect();
+    let mut is_supported = |suite_entry: &&SuiteScenario| suite_entry.missing_feature(probe).is_none();
+    let mut suite_entries: Vec<&SuiteScenario> = SUITE_SCENARIOS.iter().filter(&mut is_supported).collect();
+    // Only a baseline says how much time these scenarios must give the system.
+    let baseline_entries: Vec<&SuiteScenario> =
+        BASELINE_SCENARIOS.iter().filter(|_| baseline.time_scale().is_some()).filter(is_supported).collect();
+    let baseline_steps =
+        baseline_entries.iter().map(|suite_entry| suite_entry.estimated_steps(probe.system_name)).sum();
     // A campaign takes one seed of each scenario in turn, so a bug that a short run finds is reported first.
     suite_entries.sort_by_key(|suite_entry| suite_entry.estimated_steps(probe.system_name));
     let total_budget_shares =
         suite_entries.iter().map(|suite_entry| suite_entry.budget_share(probe.system_name)).sum();
+    suite_entries.extend(baseline_entries);
     let supported_scenario_count = suite_entries.len();
     // With `--set`, load only the selected scenarios, because the override may be invalid for the
     // others.
@@ -177,7 +229,8 @@ fn load_cluster_scenarios(
     let project_scenarios =
         global_args.project.iter().flat_map(|project| project.scenario_paths.iter().cloned());
     let suite_scenarios = suite_entries.iter().map(|suite_entry| suite_entry.qualified_name().into());
-    let fuzz_args = test_args.fuzz_args(project_scenarios.chain(suite_scenarios).collect());
+    let mut fuzz_args = test_args.fuzz_args(project_scenarios.chain(suite_scenarios).collect());
+    fuzz_args.runs.changes.time_scale = baseline.time_scale();
     let scenarios = load_scenarios(&fuzz_args.runs, global_args, program, systems)?;
     reject_capsules(&scenarios)?;
     let mut scenarios = require_unique_names(scenarios)?;
@@ -187,7 +240,11 @@ fn load_cluster_scenarios(
     }
     Ok((
         scenarios,
-        SuiteSize { total_budget_shares, unloaded_count: supported_scenario_count - suite_entries.len() },
+        SuiteSize {
+            total_budget_shares,
+            baseline_steps,
+            unloaded_count: supported_scenario_count - suite_entries.len(),
+        },
     ))
 }
 
@@ -247,11 +304,12 @@ fn system_under_test<'a>(
 }
 
 /// Divides the step budget among the scenarios. If `may_drop_optional` is set, drops each optional scenario
-/// whose share is too small for one run.
+/// whose share is too small for one run. A scenario that takes part in the baseline gets at least `baseline_runs` seeds.
 fn assign_seeds(
     rows: &mut Vec<PreparedScenario<'_>>,
     budget: &TestBudget,
     total_budget_shares: u64,
+    baseline_runs: u64,
     may_drop_optional: bool,
     suite: &mut Suite,
 ) {
@@ -263,7 +321,12 @@ fn assign_seeds(
             match (scenario_info.scenario.seeds(), suite::find_scenario(&scenario_info.file)) {
                 (Seeds::Fixed(_), _) => return true,
                 (Seeds::Free(_), None) => {
-                    budget.project_scenario_seeds(&scenario_info.scenario, project_scenario_count)
+                    let runs = budget.project_scenario_runs(&scenario_info.scenario, project_scenario_count);
+                    let min_runs = if takes_part_in_baseline(scenario_info) { baseline_runs } else { 0 };
+                    budget.seed_range(&scenario_info.scenario, runs.max(min_runs))
+                }
+                (Seeds::Free(_), Some(_)) if takes_part_in_baseline(scenario_info) => {
+                    budget.seed_range(&scenario_info.scenario, baseline_runs)
                 }
                 (Seeds::Free(_), Some(suite_entry)) => {
                     match budget.runs_within_budget_share(
@@ -332,7 +395,7 @@ fn check_skipped_names(project: &Project, scenarios: &[LoadedScenario]) -> Resul
         scenarios
             .iter()
             .map(|scenario| scenario.name.as_str())
-            .chain(SUITE_SCENARIOS.iter().map(|suite_entry| suite_entry.name()))
+            .chain(SUITE_SCENARIOS.iter().chain(BASELINE_SCENARIOS).map(|suite_entry| suite_entry.name()))
             .chain(ComponentScenario::all().map(|scenario| scenario.name()))
     };
     for (profile, profile_settings) in &project.profiles {

@@ -1,6 +1,8 @@
 //! Tests of the subcommands that run or combine many seeds: `fuzz`, `test`, `merge` and `zoo`
 //! (which measures how well planted bugs are detected).
 
+#[cfg(test)]
+mod baseline;
 pub(crate) mod bug_zoo;
 pub(crate) mod campaign_identity;
 pub(crate) mod ci;

@@ -3,6 +3,7 @@
 
 use crate::encoding::exemptions::WaiverJson;
 use crate::outcome::test_report::advice::advice_notes;
+use crate::outcome::test_report::baseline::BaselineJson;
 use crate::outcome::test_report::component::component_notes;
 use crate::outcome::test_report::exemptions::KnownFailureResult;
 use crate::outcome::test_report::parts::{PartRuns, saturating_sum};
@@ -49,6 +50,8 @@ pub(crate) struct Conclusion {
     waivers: Vec<WaiverJson>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     known_failures: Vec<KnownFailureResult>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    baseline: Option<BaselineJson>,
 }
 
 /// The number of runs with each result. Every requested run is counted in exactly one of `passed`,
@@ -148,6 +151,7 @@ impl TestReport {
             warnings: self.warnings(),
             waivers: self.waivers().iter().map(WaiverJson::from_waiver).collect(),
             known_failures: self.known_failure_results(),
+            baseline: self.baseline_json(),
         }
     }
 
@@ -224,7 +228,7 @@ impl TestReport {
             self.unchecked_features_text(),
             self.incomplete_testing_failure().map(|incomplete_item| incomplete_item.details.concat()),
         ];
-        details.into_iter().flatten().chain(self.exemption_summary_parts())
+        details.into_iter().flatten().chain(self.baseline_details()).chain(self.exemption_summary_parts())
     }
 
     /// Returns notes that list the checks and runs that were skipped. A scenario that was skipped
@@ -300,6 +304,7 @@ impl TestReport {
         notes.extend(describe_if_nonzero(skipped_saved_failures.count() as u64, |n| {
             format!("skipped {}", pluralize(n, "saved failure"))
         }));
+        notes.extend(self.baseline_notes());
         notes
     }
 

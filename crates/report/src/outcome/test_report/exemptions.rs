@@ -31,12 +31,12 @@ pub(super) struct KnownFailureResult {
 
 impl TestReport {
     /// The command that records known failures in the project file. It must select the same code as this one did.
-    pub(super) fn record_command(&self) -> String {
+    pub(super) fn record_command(&self, flag: &str) -> String {
         let prefix = self.regressions.as_ref().map_or("", |regressions| &regressions.command);
         if let Some(cargo_test) = prefix.strip_suffix(" --").filter(|_| prefix.starts_with("cargo test")) {
-            return format!("WHITEWATER_ARGS=--record-known-failures {cargo_test}");
+            return format!("WHITEWATER_ARGS={flag} {cargo_test}");
         }
-        format!("{} test --record-known-failures", if prefix.contains(" --") { prefix } else { "whitewater" })
+        format!("{} test {flag}", if prefix.contains(" --") { prefix } else { "whitewater" })
     }
 
     /// Formats `[[known_failure]]` entries for `whitewater.toml` that would accept this report's
@@ -60,7 +60,10 @@ impl TestReport {
         let has_too_many = (causes.len() > MAX_SUGGESTED_KNOWN_FAILURES || has_component_causes) && !verbose;
         output.plain(match (has_too_many, self.suite.is_some() || has_component_causes) {
             (true, true) => {
-                format!("To accept these failures until they are fixed, run `{}`.", self.record_command())
+                format!(
+                    "To accept these failures until they are fixed, run `{}`.",
+                    self.record_command("--record-known-failures")
+                )
             }
             (true, false) => {
                 format!(
@@ -71,7 +74,7 @@ impl TestReport {
             (false, true) => {
                 format!(
                     "To accept these failures, run `{}`, or add to whitewater.toml:",
-                    self.record_command()
+                    self.record_command("--record-known-failures")
                 )
             }
             (false, false) => {
@@ -254,7 +257,9 @@ impl TestReport {
             .filter(|known| known.recorded.is_none() || self.known_failure_occurrences(known).is_some())
             .collect();
         let remedy = match unbounded_known_failures.iter().any(|known| known.recorded.is_none()) {
-            true => format!("`{}` sets limits in whitewater.toml", self.record_command()),
+            true => {
+                format!("`{}` sets limits in whitewater.toml", self.record_command("--record-known-failures"))
+            }
             false => "limits apply only to `whitewater test` without --for".to_owned(),
         };
         let count_text = pluralize(unbounded_known_failures.len() as u64, "unbounded known failure");

@@ -87,7 +87,7 @@ impl TestReport {
             format!(
                 "an earlier suite counted {}, so {OUTDATED_FREQUENCY_FACTOR} times as many runs may match; run \
                  `{}`",
-                pluralize(count as u64, "known failure"), self.record_command()
+                pluralize(count as u64, "known failure"), self.record_command("--record-known-failures")
             )
         })
     }
@@ -108,8 +108,10 @@ impl TestReport {
             );
             let title = "known failure is more frequent than recorded".to_owned();
             let mut item = FailureItem::new(Status::of_failure(known.cause.property()), title, message);
-            item.details
-                .push(format!("A new bug may have the same cause. If not, run `{}`.", self.record_command()));
+            item.details.push(format!(
+                "A new bug may have the same cause. If not, run `{}`.",
+                self.record_command("--record-known-failures")
+            ));
             item.replay_command = occurrences.example.as_ref().and_then(|(seed, name)| {
                 if let Some(results) = self.component_of(&known.cause) {
                     return Some(format!("{} why {} --seed {seed}", results.command, printable(name)));

@@ -3,6 +3,7 @@
 //! The exit code and every output format take the result from [`TestReport`], so they cannot disagree.
 
 mod advice;
+mod baseline;
 pub(crate) mod component;
 pub(crate) mod conclusion;
 mod exemptions;
@@ -19,10 +20,12 @@ pub(crate) use conclusion::Conclusion;
 pub use regressions::{Regression, RegressionStatus, Regressions};
 pub use suite::Suite;
 
+use crate::baseline::comparison::BaselineComparison;
 use crate::outcome::identity::Identity;
 use crate::outcome::record::{Record, Shards};
 use crate::subject::Subject;
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 use whitewater_campaign::fuzz::CauseCounts;
 use whitewater_campaign::internal::Advice;
 use whitewater_campaign::seeds::SeedRange;
@@ -75,6 +78,8 @@ pub struct TestReport {
     pub(crate) assigned_shard: Shard,
     /// In a checkpoint: the job index and seed of each run that was in progress.
     pub(crate) cancelled_runs: Vec<(usize, u64)>,
+    /// Computed when it is first needed, which is never before all runs are in the report.
+    pub(crate) baseline_comparison: OnceLock<BaselineComparison>,
 }
 
 impl TestReport {
@@ -133,6 +138,7 @@ impl TestReport {
             components: Vec::new(),
             not_tested: Vec::new(),
             cancelled_runs: Vec::new(),
+            baseline_comparison: OnceLock::new(),
             evidence,
             skipped_runs,
             assigned_shard,

@@ -16,6 +16,7 @@ impl TestReport {
         let failures = self.parts().into_iter().flat_map(|part| part.failures(self));
         failures
             .chain(self.too_frequent_known_failures().map(|(_, item)| item))
+            .chain(self.baseline_failures())
             .chain(self.incomplete_testing_failure())
             .collect()
     }

@@ -1,10 +1,11 @@
 //! The coverage section of `whitewater test`: what was tested, what was not, and whether that is
 //! enough to pass.
 
+use crate::baseline::Baseline;
 use crate::outcome::test_report::TestReport;
 use crate::sections::headline::Severity;
 use crate::sections::totals::sum_totals;
-use crate::subject::Subject;
+use crate::subject::{Subject, describe_option_ranges, option_ranges};
 use crate::text::format::{format_number, pluralize};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -35,6 +36,9 @@ pub struct Suite {
     /// Whether a kit hosts the Raft, so that the user cannot change what it reports.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_kit: bool,
+    /// Every shard has a copy, so `merge` cannot miss it or use another one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) baseline: Option<Baseline>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,7 +58,15 @@ impl Suite {
     #[must_use]
     pub fn new(profile: &str, budget: u64, first_seed: u64) -> Self {
         let (profile, first_seed) = (profile.to_owned(), first_seed.to_string());
-        Self { profile, budget, first_seed, not_tested: Vec::new(), filtered: false, is_kit: false }
+        Self {
+            profile,
+            budget,
+            first_seed,
+            not_tested: Vec::new(),
+            filtered: false,
+            is_kit: false,
+            baseline: None,
+        }
     }
 
     pub(super) fn budget(&self) -> u64 {
@@ -91,23 +103,7 @@ impl Suite {
     /// under test, keyed by option name.
     #[must_use]
     pub fn options<'a>(subjects: impl Iterator<Item = &'a Subject>) -> BTreeMap<String, (u64, u64)> {
-        let mut ranges = BTreeMap::new();
-        for subject in subjects {
-            for system_config in subject.scenario.system_configs() {
-                let system_override =
-                    subject.asked.overrides.system.as_ref().filter(|name| **name != system_config.name);
-                for (name, value) in system_override
-                    .map(|name| system_config.for_system(name))
-                    .unwrap_or(system_config)
-                    .options
-                {
-                    let name = name.rsplit('.').next().unwrap_or_default().to_owned();
-                    let (min, max) = ranges.entry(name).or_insert((value, value));
-                    (*min, *max) = (value.min(*min), value.max(*max));
-                }
-            }
-        }
-        ranges
+        option_ranges(subjects)
     }
 }
 
@@ -118,6 +114,9 @@ pub trait SuiteExt {
 
     /// Records that a kit hosts the Raft.
     fn mark_as_kit(&mut self);
+
+    /// Makes the suite fail if it is clearly worse than `baseline`.
+    fn compare_with(&mut self, baseline: Baseline);
 }
 
 impl SuiteExt for Suite {
@@ -128,6 +127,10 @@ impl SuiteExt for Suite {
 
     fn mark_as_kit(&mut self) {
         self.is_kit = true;
+    }
+
+    fn compare_with(&mut self, baseline: Baseline) {
+        self.baseline = Some(baseline);
     }
 }
 
@@ -193,21 +196,18 @@ impl TestReport {
     pub(super) fn suite_coverage_lines(&self) -> Vec<(&'static str, String)> {
         let Some(suite) = &self.suite else { return Vec::new() };
         let mut lines = vec![("tested", self.describe_totals(suite))];
+        lines.extend(self.baseline_coverage_line());
         let mut add_line = |label, prefix: &str, items: Vec<String>, suffix: &str| {
             lines.extend(
                 (!items.is_empty()).then(|| (label, format!("{prefix}{}{suffix}", items.join(", ")))),
             );
-        };
-        let format_range = |(name, (min, max))| match min == max {
-            true => format!("{name}={min}"),
-            false => format!("{name}={min}..{max}"),
         };
         add_line("tested", "", self.checked_features(), "");
         let mut option_ranges = Suite::options(self.executed_scenarios().map(|(subject, _)| subject));
         self.unchecked_features()
             .filter_map(|feature| feature.enabling_option)
             .for_each(|name| _ = option_ranges.remove(name));
-        add_line("tested", "options drawn from ", option_ranges.into_iter().map(format_range).collect(), "");
+        add_line("tested", "options drawn from ", describe_option_ranges(option_ranges).collect(), "");
         if self.is_whole_suite() {
             add_line("not reached", "", self.unreached_coverage_targets(), "");
             lines.extend(self.unexercised_check_notes().into_iter().map(|line| ("not tested", line)));

@@ -86,6 +86,7 @@ impl TestReport {
         sections.extend(failure_sections(&results, groups, retried_failures, &self.capsule_seeds, verbose));
         let hung_run_section = |run| (Severity::Panic, failure_groups::hung_run_sections(program, run));
         sections.extend(hung_runs.chunks(1).map(hung_run_section).map(FailureSection::from));
+        sections.extend(self.baseline_failure_sections().map(FailureSection::from));
         sections.extend(self.over_limit_failure_sections().map(FailureSection::from));
         sections
             .extend(self.components.iter().flat_map(|results| component::failure_sections(results, verbose)));

@@ -1,0 +1,43 @@
+//! The scenarios that measure a system while mild faults last, for its baseline.
+//!
+//! A rank test misses harm in a minority of the seeds, so each rare fault is scripted. The times of faults and requests
+//! are drawn from ranges: a fixed time would keep one phase to the heartbeats, and a harmless edit could shift that.
+//! No scenario sets the system's timeouts, or forces an election.
+
+use crate::suite::catalog::{FeatureRequirement, NEEDS_MEMBERSHIP_CHANGES, SuiteScenario};
+
+macro_rules! scenario {
+    ($name:literal, $steps:literal) => {
+        SuiteScenario::with_text(concat!("baseline-", $name), include_str!(concat!($name, ".json")))
+            .taking_steps($steps)
+    };
+}
+
+/// Each has about the number of steps that a run of the Python example takes, or else of etcd's Raft.
+pub(crate) const BASELINE_SCENARIOS: &[SuiteScenario] = &[
+    scenario!("calm-three", 550),
+    scenario!("calm-five", 600),
+    scenario!("failover", 800),
+    scenario!("stale-follower", 450),
+    scenario!("follower-returns", 1_400),
+    scenario!("bare-quorum", 250),
+    scenario!("regions-loss", 1_700),
+    scenario!("regions-jitter", 3_500),
+    scenario!("limited-link", 1_150),
+    scenario!("large-writes", 450),
+    scenario!("transfers", 2_000).requiring(FeatureRequirement::Action("transfer")),
+    scenario!("membership", 1_200).requiring(NEEDS_MEMBERSHIP_CHANGES),
+    scenario!("reads-election", 300),
+];
+
+/// Measures how long a system takes to replace its leader, however slow it is.
+pub(crate) const FAILOVER_PROBE: &str = r#"{
+  "version": 1, "name": "failover-probe", "nodes": 3, "run_for": "10s", "settle": false,
+  "network": { "latency": "2ms-4ms" },
+  "clients": [{ "count": 1, "every": "500ms", "reads": 0 }],
+  "chaos": [{ "when": "leader elected", "after": "300ms-400ms", "pick": [{ "do": { "pause": { "node": "leader" } } }] }],
+  "measure": ["failover_time"]
+}"#;
+
+/// The scenarios leave room for failovers whose median is at most this, in nanoseconds.
+pub(crate) const EXPECTED_FAILOVER: u64 = 400_000_000;
