@@ -33,7 +33,7 @@ SKIP_LONGEST = $(call size,$(addprefix --skip=,$(LONGEST)))
 
 CI_TARGETS := test lint api test-slow test-generated test-mutants test-noraft test-libraries test-browser test-playground test-languages \
 	test-kv-store test-machines packages test-wheel bench-instructions
-.PHONY: $(CI_TARGETS) help run doc fuzz fast wheel playground test-all test-ci build-tests lint-javascript test-campaigns test-variants
+.PHONY: $(CI_TARGETS) help run doc baseline fuzz fast wheel playground test-all test-ci build-tests lint-javascript test-campaigns test-variants
 .NOTPARALLEL:
 
 # A line that starts with "##@" names a group, and "##" after a target describes it.
@@ -64,6 +64,11 @@ lint: lint-javascript ## clippy on all code, feature-gated adapters included, an
 		.ci/api/no-default-features crates/playground/build $(addprefix crates/clients/,*/machine/test */store/test java/test go/lab/test go/netrpc/test go/machine/starter/build.sh)
 doc: ## build the API documentation
 	RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps
+baseline: ## record the measures of the node that `make test` compares with
+	for system in whitewater whitewater-service; do \
+		cargo run --package whitewater-cli --bin whitewater -- test --project .ci/baseline/$$system.toml -k baseline \
+			--record-baseline --report-dir $(TARGET)/baseline -q || exit; \
+	done
 fuzz: ## five minutes of the campaigns
 	$(WHITEWATER) fuzz scenarios/campaign --for 5m
 

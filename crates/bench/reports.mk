@@ -1,7 +1,7 @@
 # The targets that write the files in reports/. The Makefile includes this file, so paths start at the repository's root.
 FIGURE_8 := scenarios/paper/figure-8.json --bug commits-older-term
 
-.PHONY: zoo mutants released-bugs samples availability paper bench bench-commands bench-machines bench-stores bench-service bench-capacity bench-deployments bench-file-systems
+.PHONY: zoo mutants released-bugs samples availability paper bench bench-baseline bench-commands bench-machines bench-stores bench-service bench-capacity bench-deployments bench-file-systems
 
 ##@ Reports
 zoo: ## detect and shrink every planted bug, and write the report
@@ -32,6 +32,10 @@ bench: ## measure speed, time per bug and scaling, and write the report
 	cargo bench --package whitewater-bench --features raft-rs,bench-turmoil --bench speed -- --report-dir $(CURDIR)/reports \
 		--madsim $(abspath $(TARGET))/madsim/release/madsim-cluster \
 		--command $(abspath $(TARGET))/dist/whitewater "$$(date +%F)" "$$(rustc --version)" "$$(nproc) x $$(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1)"
+bench-baseline: ## compare the node with four libraries while mild faults last, and write the report; needs Python and Go
+	cargo build --release --package whitewater-cli --features raft-rs,openraft
+	python3 crates/bench/benches/baseline.py $(TARGET)/release/whitewater >$(TARGET)/baseline.md
+	mv $(TARGET)/baseline.md reports/baseline.md
 bench-commands: ## measure shrinking and external programs, and write the report; needs Python, Go, Java and cc
 	cargo build --profile dist --package whitewater-cli
 	python3 crates/bench/benches/commands.py $(TARGET)/dist/whitewater --report reports/shrinking.md

@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "whatever goes wrong here fails a test")]
 
+mod baseline;
 #[cfg(unix)]
 mod ci_steps;
 mod encodings;

@@ -1,0 +1,105 @@
+"""Runs the scenarios of a baseline on the node and on four libraries, and prints a report in Markdown.
+
+Usage: baseline.py path/to/whitewater
+
+The command needs the features `raft-rs` and `openraft`. The Go adapters need Go 1.25 or later, and Debian's package of etcd.
+"""
+
+from __future__ import annotations
+
+import json
+import statistics
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from typing import Any
+
+ROOT = Path(__file__).resolve().parents[3]
+SEEDS = 100
+# Known bugs of the libraries break these invariants in most runs, without changing what is measured.
+WAIVERS = ["--waive=monotonicity", "--waive=fresh_reads"]
+
+Medians = dict[tuple[str, str], str]
+
+
+def run(folder: Path, *command: str | Path) -> str:
+    return subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, text=True, check=True).stdout
+
+
+def build_systems(whitewater: Path, folder: Path) -> dict[str, list[str]]:
+    """Returns the options that select each system, by its heading."""
+    run(folder, ROOT / "crates/clients/go/etcd/build", "etcd-raft")
+    run(folder, whitewater, "new", "hashicorp", "--language", "go", "--kit", "hashicorp")
+    run(folder / "hashicorp", "sh", "build.sh")
+    versions = {item["name"]: item["remark"] for item in json.loads(run(folder, whitewater, "list", "systems", "--format=json"))["items"]}
+    return {
+        "node": ["--system=whitewater"],
+        "service API": ["--system=whitewater-service"],
+        "etcd's raft 3.4.23": ["--program=./etcd-raft"],
+        "hashicorp/raft 1.7.3": ["--program=hashicorp/raft-sim"],
+        **{f"{name} {versions[name]}": [f"--system={name}"] for name in ("raft-rs", "openraft")},
+    }
+
+
+def format_value(unit: str, value: float) -> str:
+    divisor, suffix = {"ns": (1e6, " ms"), "bytes": (1e3, " kB"), "thousandths": (1e3, ""), "per_second": (1, "/s"), "count": (1, "")}[unit]
+    value /= divisor
+    return (f"{value:,.0f}" if value >= 100 else f"{value:.3g}") + suffix
+
+
+def medians_of(name: str, result: dict[str, Any]) -> Medians:
+    values: dict[str, list[int]] = {}
+    for seed in result["per_seed"]:
+        for key in seed.keys() - {"seed"}:
+            values.setdefault(key, []).append(seed[key])
+    return {
+        (name, key): format_value(measure["unit"], statistics.median_high(values[key]))
+        for measure in result["measures"]
+        for key in (measure["measure"] + suffix for suffix in ("", "_p50", "_p90", "_max"))
+        if key in values
+    }
+
+
+def measure(whitewater: Path, folder: Path, options: list[str], scenarios: list[str]) -> Medians:
+    medians: Medians = {}
+    for scenario in scenarios:
+        command = [str(whitewater), "run", scenario, f"--seeds={SEEDS}", "--no-project", "--format=json", "-q", *WAIVERS, *options]
+        ended = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+        if "which the system does not declare" in ended.stderr:
+            continue
+        if not ended.stdout:
+            sys.exit(ended.stderr)
+        result = json.loads(ended.stdout)["scenarios"][0]
+        name = scenario.removeprefix("suite/baseline-")
+        medians |= medians_of(name, result)
+        medians[name, "failed runs"] = str(SEEDS - result["runs"]["held"])
+    return medians
+
+
+def main() -> None:
+    whitewater = Path(sys.argv[1]).resolve()
+    baseline = json.loads((ROOT / ".ci/baseline/whitewater-baseline.json").read_text(encoding="utf-8"))
+    scenarios = list(baseline["systems"]["whitewater"]["scenarios"])
+    with tempfile.TemporaryDirectory() as name:
+        systems = build_systems(whitewater, Path(name))
+        columns = [measure(whitewater, Path(name), options, scenarios) for options in systems.values()]
+    print(f"""# The node beside four libraries
+
+Each cell is the median over seeds 1 to {SEEDS} of a [baseline's scenario](../crates/whitewater/docs/reference/test.md#baselines), in virtual time, so it does not depend on the machine.
+Lower is better, except for throughput. `make bench-baseline` writes this page.
+
+Every system has the same unstretched schedule, election timeouts of 150-300 ms, its adapter's default options, and those of the scenario's features that it supports.
+So a cell describes a library *with our adapter*, which chooses its batching and its timeouts for calls. The invariants `monotonicity` and `fresh_reads` are waived,
+because [known findings](found.md) break them. A dash means that the adapter lacks the feature. Rows with only zeros are left out, and `failed runs` is the total of those that broke another check.
+
+| scenario | measure | {" | ".join(systems)} |
+|---|---|{"--:|" * len(systems)}""")
+    for row in columns[0]:
+        cells = [column.get(row, "-") for column in columns]
+        if not set(cells) <= {"0", "-"}:
+            print(f"| {row[0]} | {row[1].replace('_', ' ')} | {' | '.join(cells)} |")
+
+
+if __name__ == "__main__":
+    main()
