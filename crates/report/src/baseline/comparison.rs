@@ -142,9 +142,10 @@ impl BaselineComparison {
         self.statistic_count += 1;
         let (now, seed) = median(runs);
         let values = Vec::from_iter(runs.iter().map(|(value, _)| *value));
-        let resolution = resolution(statistic.measure, &subject.scenario.plan(seed));
-        let has_risen = is_clearly_higher(&values, before, resolution);
-        if has_risen || is_clearly_higher(before, &values, resolution) {
+        let plan = subject.scenario.plan(seed);
+        let ceiling = |value| ceiling(statistic.measure, &plan, value);
+        let has_risen = is_clearly_higher(&values, before, ceiling);
+        if has_risen || is_clearly_higher(before, &values, ceiling) {
             let before = median(before);
             let command = subject.why_command(seed, &bound_option(statistic, before));
             let changes =
@@ -176,18 +177,20 @@ fn comparable<'a>(
     }
 }
 
-/// These measures jump from 0 at a threshold, although the cluster is hardly slower.
-fn resolution(measure: MeasureName, plan: &Plan) -> u64 {
+/// The highest true value that a measured one can stand for. Some measures jump although the cluster is hardly slower.
+fn ceiling(measure: MeasureName, plan: &Plan, value: u64) -> u64 {
     match measure {
         MeasureName::PerRun(RunMeasure::Downtime) | MeasureName::Basic(Measure::Unavailability) => {
-            client_settings_of(plan).outage_threshold
+            value.max(client_settings_of(plan).outage_threshold)
         }
         // A node counts as behind only once it lags by this much.
-        MeasureName::Capacity(CapacityMeasure::CatchUpTime) => plan.timing.election_timeout_max,
+        MeasureName::Capacity(CapacityMeasure::CatchUpTime) => value.max(plan.timing.election_timeout_max),
+        // It is rounded down.
+        MeasureName::Basic(Measure::Throughput) => value.saturating_add(1),
         MeasureName::PerRun(_)
         | MeasureName::Basic(_)
         | MeasureName::TransferTime
-        | MeasureName::Capacity(_) => 0,
+        | MeasureName::Capacity(_) => value,
     }
 }
 

@@ -17,11 +17,11 @@ pub(super) fn median<T: Copy>(sorted: &[T]) -> T {
     sorted[sorted.len() / 2]
 }
 
-/// Both sets are sorted. A value below `resolution` may have been measured as 0, so it counts as that much.
-pub(super) fn is_clearly_higher(values: &[u64], others: &[u64], resolution: u64) -> bool {
+/// Both sets are sorted. `ceiling` gives the highest true value that a measured one can stand for.
+pub(super) fn is_clearly_higher(values: &[u64], others: &[u64], ceiling: impl Fn(u64) -> u64) -> bool {
     assert!(values.is_sorted() && others.is_sorted());
     median(values) > median(others)
-        && median(values) as f64 >= MIN_FACTOR * median(others).max(resolution) as f64
+        && median(values) as f64 >= MIN_FACTOR * ceiling(median(others)) as f64
         && chance_of_ranking_so_high(values, others) <= ERROR_RATE
 }
 
@@ -50,6 +50,7 @@ fn chance_of_ranking_so_high(values: &[u64], others: &[u64]) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::convert::identity;
     use whitewater_scenario::draws::{Key, KeyPurpose};
 
     fn sample(trial: u64, count: u64, value: impl Fn(u64) -> u64) -> Vec<u64> {
@@ -83,7 +84,7 @@ mod tests {
 
     #[test]
     fn min_seeds_is_the_fewest_that_can_show_a_difference() {
-        let is_seen = |count| is_clearly_higher(&vec![1; count as usize], &vec![0; count as usize], 0);
+        let is_seen = |count| is_clearly_higher(&vec![1; count as usize], &vec![0; count as usize], identity);
         assert!(is_seen(MIN_SEEDS) && !is_seen(MIN_SEEDS - 1));
     }
 
@@ -97,7 +98,7 @@ mod tests {
             (225, 0, 150, true),
         ] {
             assert_eq!(
-                is_clearly_higher(&[value; 20], &[other; 20], resolution),
+                is_clearly_higher(&[value; 20], &[other; 20], |value| value.max(resolution)),
                 expected,
                 "{value} {other}"
             );
@@ -111,7 +112,7 @@ mod tests {
         let count_higher = |trials: u64, factor: u64| {
             let is_higher = |trial: &u64| {
                 let values = sample(2 * trial, 20, |draw| factor * failover(draw));
-                is_clearly_higher(&values, &sample(2 * trial + 1, 20, failover), 0)
+                is_clearly_higher(&values, &sample(2 * trial + 1, 20, failover), identity)
             };
             (0..trials).filter(is_higher).count()
         };

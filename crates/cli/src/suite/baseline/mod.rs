@@ -17,6 +17,8 @@ macro_rules! scenario {
 pub(crate) const BASELINE_SCENARIOS: &[SuiteScenario] = &[
     scenario!("calm-three", 550),
     scenario!("calm-five", 600),
+    scenario!("slow-disk", 100),
+    scenario!("slow-follower", 350),
     scenario!("failover", 800),
     scenario!("stale-follower", 450),
     scenario!("follower-returns", 1_400),

@@ -102,6 +102,22 @@ fn every_kind_of_worse_measure_fails_with_a_command_that_explains_it() {
 }
 
 #[test]
+fn throughput_that_may_differ_only_by_its_rounding_is_no_regression() {
+    let scenario = r#"{ version: 1, name: "mine", nodes: 3, run_for: "8s", clients: [{ count: 1, every: "400ms" }], measure: ["throughput"] }"#;
+    let folder =
+        temp_dir_with("baseline-thresholds", &[("whitewater.toml", ""), ("scenarios/mine.json", scenario)]);
+    expect(0, &folder, &format!("{TEST} --record-baseline"));
+    let recorded: Value = serde_json::from_str(&read(&folder)).unwrap();
+    let throughput =
+        recorded["systems"]["whitewater"]["scenarios"]["mine"]["measures"]["throughput"].as_str().unwrap();
+    assert_eq!(throughput.split(' ').nth(10), Some("2/s"));
+    for (value, expected_code) in [("3/s", 0), ("5/s", 3)] {
+        set_recorded(&folder, "mine", "throughput", value);
+        assert_eq!(compare(&folder, "").0, expected_code, "{value}");
+    }
+}
+
+#[test]
 fn improvement_passes_with_a_note() {
     let folder = recorded_project("baseline-better");
     set_recorded(&folder, "mine", "failover_time_max", "5s");
