@@ -140,19 +140,20 @@ fn window_before(step: u32) -> TraceWindow {
 }
 
 /// The measure whose longest sample shows why an expectation was missed.
-pub(crate) fn measure_behind(kind: ExpectationKind<'_>) -> Option<Measure> {
+pub(crate) fn measure_behind(kind: ExpectationKind<'_>) -> Option<MeasureName> {
+    const OUTAGES: MeasureName = MeasureName::Basic(Measure::Unavailability);
     if let ExpectationKind::Percentile(measure, _) = kind {
-        return match measure {
+        return Some(match measure {
             MeasureName::Basic(Measure::Throughput)
-            | MeasureName::PerRun(RunMeasure::Downtime | RunMeasure::LongestOutage) => {
-                Some(Measure::Unavailability)
-            }
-            MeasureName::Basic(measure) => Some(measure),
-            MeasureName::PerRun(RunMeasure::UnansweredRequests) => Some(Measure::CommitLatency),
-            MeasureName::PerRun(_) | MeasureName::TransferTime | MeasureName::Capacity(_) => None,
-        };
+            | MeasureName::PerRun(RunMeasure::Downtime | RunMeasure::LongestOutage) => OUTAGES,
+            MeasureName::PerRun(RunMeasure::UnansweredRequests) => MeasureName::Basic(Measure::CommitLatency),
+            MeasureName::Basic(_)
+            | MeasureName::PerRun(_)
+            | MeasureName::TransferTime
+            | MeasureName::Capacity(_) => measure,
+        });
     }
-    matches!(kind, ExpectationKind::CommittedAtLeast(_)).then_some(Measure::Unavailability)
+    matches!(kind, ExpectationKind::CommittedAtLeast(_)).then_some(OUTAGES)
 }
 
 /// The step of the failure that a run is grouped by.

@@ -373,3 +373,17 @@ fn missed_bound_on_messages_is_explained_by_their_kinds() {
         "{text}"
     );
 }
+
+#[test]
+fn missed_bound_on_transfers_is_explained_by_the_one_that_missed_it() {
+    let timeline = r#"timeline: [{ at: "1s", do: { transfer: {} } },
+        { at: "2s", as: { down: "follower" }, do: { crash: { node: "down" } } }, { at: "3s", do: { transfer: { to: "down" } } }]"#;
+    for (measure, limit, line) in [
+        ("transfer_time", "'1ms'", "1.000s - the longest transfer time begins here"),
+        ("failed_transfers", "0", "3.000s - the first transfer that fails begins here"),
+    ] {
+        let fields = format!("{timeline}, {}", bounded(measure, limit));
+        let (code, text, _) = run_in(&folder_with("measures-slow-transfer", &fields), "why a.json");
+        assert!(code == 3 && unwrapped(&text).contains(line), "{text}");
+    }
+}

@@ -161,10 +161,18 @@ impl RunMetrics {
         self.outages.periods.as_deref().unwrap_or_default()
     }
 
-    /// The period of each measure's longest sample.
-    pub(crate) fn longest_periods(&self) -> BTreeMap<Measure, Range<Nanos>> {
-        let longest = |measure| Some((measure, self.durations(measure)?.longest.clone()?));
-        Measure::ALL.into_iter().filter_map(longest).collect()
+    /// The period of each measure's longest sample, and of the first transfer that failed.
+    pub(crate) fn longest_periods(&self) -> BTreeMap<MeasureName, Range<Nanos>> {
+        let longest =
+            |measure| Some((MeasureName::Basic(measure), self.durations(measure)?.longest.clone()?));
+        let slowest_transfer = self.transfers.periods.iter().max_by_key(|period| period.end - period.start);
+        let transfers = [
+            (MeasureName::TransferTime, slowest_transfer),
+            (MeasureName::PerRun(RunMeasure::FailedTransfers), self.transfers.first_failure.as_ref()),
+        ];
+        let transfers =
+            transfers.into_iter().filter_map(|(measure, period)| Some((measure, period?.clone())));
+        Measure::ALL.into_iter().filter_map(longest).chain(transfers).collect()
     }
 
     fn durations(&self, measure: Measure) -> Option<&outages::Durations> {

@@ -10,6 +10,8 @@ pub(crate) struct TransferMeasures {
     pub periods: Vec<Range<Nanos>>,
     /// `None` if no transfer was requested, which is not the same as none having failed.
     pub failures: Option<u64>,
+    /// The time in which the first transfer that failed could have succeeded.
+    pub first_failure: Option<Range<Nanos>>,
 }
 
 impl TransferMeasures {
@@ -21,7 +23,11 @@ impl TransferMeasures {
             match transfer.outcome(max_election_timeout, now) {
                 TransferOutcome::Succeeded(time) => measures.periods.push(transfer.requested_at..time),
                 TransferOutcome::Pending => measures.periods.push(transfer.requested_at..now),
-                TransferOutcome::Failed => *failures += 1,
+                TransferOutcome::Failed => {
+                    *failures += 1;
+                    let end = transfer.deadline(max_election_timeout).min(now);
+                    measures.first_failure.get_or_insert(transfer.requested_at..end);
+                }
             }
         }
         measures

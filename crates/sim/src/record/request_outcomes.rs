@@ -31,9 +31,13 @@ pub(crate) enum TransferOutcome {
 }
 
 impl TransferRequest {
+    pub(crate) fn deadline(&self, max_election_timeout: Nanos) -> Nanos {
+        self.requested_at
+            .saturating_add(max_election_timeout.saturating_mul(TRANSFER_LIMIT_ELECTION_TIMEOUTS))
+    }
+
     pub(crate) fn outcome(&self, max_election_timeout: Nanos, now: Nanos) -> TransferOutcome {
-        let limit = max_election_timeout.saturating_mul(TRANSFER_LIMIT_ELECTION_TIMEOUTS);
-        let is_in_time = |time: Nanos| !self.refused && time - self.requested_at <= limit;
+        let is_in_time = |time: Nanos| !self.refused && time <= self.deadline(max_election_timeout);
         match self.next_election {
             Some((winner, time)) if winner == self.target && is_in_time(time) => {
                 TransferOutcome::Succeeded(time)
