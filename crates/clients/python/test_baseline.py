@@ -58,10 +58,14 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         shutil.copy(HERE / "whitewater.py", folder)
-        program = json.dumps(shlex.join([sys.executable, "raft.py"]))
-        (folder / "whitewater.toml").write_text(f"program = {program}\n", encoding="utf-8")
+        program = shlex.join([sys.executable, "raft.py"])
+        (folder / "whitewater.toml").write_text(f"program = {json.dumps(program)}\n", encoding="utf-8")
         for factor in (1, 6):
             check(folder, factor)
+        # Each test of a runner has a baseline of its own.
+        assert test(folder, CORRECT, "--record-baseline", "--test-name", "other", "--program", program)[0] == 0
+        systems = json.loads((folder / "whitewater-baseline.json").read_text(encoding="utf-8"))["systems"]
+        assert [systems["other"]["time_scale"], systems["program"]["time_scale"] > 1] == [1, True], systems
     print("baseline: a slower failover fails, and harmless edits pass")
 
 

@@ -15,8 +15,8 @@ fn both_apis_of_the_node_serve_as_their_baselines_say() {
             concat!(env!("CARGO_TARGET_TMPDIR"), "/node-baseline"),
         ]);
         let output = command.current_dir(REPO_ROOT).output().unwrap();
-        let report: Value =
-            serde_json::from_slice(&output.stdout).expect(&String::from_utf8_lossy(&output.stderr));
+        let report: Value = serde_json::from_slice(&output.stdout)
+            .unwrap_or_else(|_| panic!("{}", String::from_utf8_lossy(&output.stderr)));
         let result = &report["result"];
         assert!(output.status.success(), "{system}: {}\n{:#}", result["text"], result["baseline"]["worse"]);
         // A gain that is not recorded could be lost again unnoticed.

@@ -12,7 +12,7 @@ use whitewater_campaign::fuzz::CauseCounts;
 use whitewater_campaign::internal::action_effects;
 use whitewater_campaign::summary::Summary;
 use whitewater_scenario::internal::{
-    CapacityMeasure, MeasureName, Quantity, RunMeasure, Statistic, client_settings_of,
+    CapacityMeasure, MeasureName, Quantity, RunMeasure, ScenarioExt, Statistic, client_settings_of,
 };
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::Plan;
@@ -49,6 +49,7 @@ pub(crate) enum Gap {
     Changed,
     OptionsChanged { before: String, now: String },
     FixedSeed,
+    Variants,
     TooFewSeeds,
     EndedEarly { ended: u64, runs: u64 },
     MeasureNotRecorded(MeasureName),
@@ -72,6 +73,9 @@ impl BaselineComparison {
                 continue;
             }
             not_run.remove(&subject.name);
+            if !subject.scenario.variants().is_empty() {
+                comparison.add_gap(&subject.name, Gap::Variants);
+            }
             match comparable(recorded, subject, summary) {
                 Ok(recorded) => comparison.compare_scenario(recorded, subject, summary, causes),
                 Err(gap) => comparison.add_gap(&subject.name, gap),
@@ -197,6 +201,8 @@ fn ceiling(measure: MeasureName, plan: &Plan, value: u64) -> u64 {
 /// The option that makes a run fail if it is worse than `limit`, so that `why` has something to explain.
 fn bound_option(statistic: Statistic, limit: u64) -> String {
     let Statistic { measure, percent, is_low_worse } = statistic;
+    // One run decides a bound only if that applies to all of its samples.
+    let percent = if is_low_worse { percent } else { 100 };
     let limit = format_short(measure, limit as f64);
     let is_number = matches!(measure.quantity(), Quantity::Count | Quantity::Ratio);
     let limit = if is_number { limit } else { Value::from(limit).to_string() };

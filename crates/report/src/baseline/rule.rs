@@ -10,7 +10,7 @@ pub(crate) const MIN_FACTOR: f64 = 1.5;
 const ERROR_RATE: f64 = 1e-4;
 
 /// With fewer values on each side, not even a complete separation passes the rank test.
-pub(crate) const MIN_SEEDS: u64 = 8;
+pub const MIN_SEEDS: u64 = 8;
 
 /// The middle one of sorted values, or the upper of the two.
 pub(super) fn median<T: Copy>(sorted: &[T]) -> T {

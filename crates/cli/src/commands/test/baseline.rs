@@ -5,7 +5,7 @@ use crate::campaign::cluster::build_jobs;
 use crate::campaign::retry::rerun::rerun;
 use crate::error::CliError;
 use crate::input::baseline::BaselineSlot;
-use crate::input::batches::prepare_scenarios;
+use crate::input::batches::{PreparedScenario, prepare_scenarios};
 use crate::input::load::load_text;
 use crate::input::overrides::ScenarioOverrides;
 use crate::output::eprint;
@@ -16,7 +16,9 @@ use whitewater_campaign::fuzz::FuzzOptions;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
 use whitewater_report::format::{pluralize, printable};
-use whitewater_report::internal::{Baseline, MAX_TIME_SCALE, SuiteExt, takes_part_in_baseline};
+use whitewater_report::internal::{
+    BASELINE_SEEDS, Baseline, MAX_TIME_SCALE, MIN_BASELINE_SEEDS, SuiteExt, takes_part_in_baseline,
+};
 use whitewater_report::test_report::{Suite, TestReport};
 use whitewater_scenario::measure::Measure;
 use whitewater_sim::run::Settings;
@@ -68,6 +70,38 @@ impl BaselineUse {
         }
     }
 
+    /// The number of seeds for each scenario that takes part, if the budget allows `affordable_runs`.
+    pub(super) fn runs(&self, affordable_runs: u64) -> u64 {
+        match self {
+            Self::Absent(_) => 0,
+            Self::Compare(_) => affordable_runs,
+            // It is recorded rarely, and its size decides what every later test can show.
+            Self::Record(..) => BASELINE_SEEDS,
+        }
+    }
+
+    /// Tells the user, before anything runs, if a recording would be of no use.
+    pub(super) fn check_recording(
+        &self,
+        rows: &[PreparedScenario<'_>],
+        affordable_runs: u64,
+    ) -> Result<(), CliError> {
+        if !matches!(self, Self::Record(..)) {
+            return Ok(());
+        }
+        if !rows.iter().any(|row| row.batch.is_ok() && takes_part_in_baseline(&row.scenario_info)) {
+            return Err(CliError::usage("--record-baseline needs a scenario with measures")
+                .with_help("select one, as `--only baseline` does"));
+        }
+        if affordable_runs < MIN_BASELINE_SEEDS {
+            eprint(format_args!(
+                "warning: a comparison needs {MIN_BASELINE_SEEDS} seeds of each scenario, but this budget allows \
+                 {affordable_runs}; compare with a larger --profile or --budget"
+            ));
+        }
+        Ok(())
+    }
+
     pub(super) fn add_to(&self, suite: &mut Suite) {
         match self {
             Self::Absent(None) => {
@@ -91,7 +125,7 @@ impl BaselineUse {
         let file = slot.file.display();
         let mut results = report.record.results();
         results.retain(|(subject, summary)| takes_part_in_baseline(subject) && summary.totals.runs > 0);
-        if report.interrupted || !report.record.hung.is_empty() {
+        if report.interrupted || !report.record.hung.is_empty() || results.is_empty() {
             eprint(format_args!("{file} was not written, because not every run finished"));
         } else if let Some((subject, _)) =
             results.iter().find(|(_, summary)| summary.held < summary.totals.runs)
@@ -101,11 +135,6 @@ impl BaselineUse {
             eprint(format_args!(
                 "{file} was not written, because {name} failed; fix that, or list it as a known failure"
             ));
-        } else if results.is_empty() {
-            return Err(CliError::usage(format!(
-                "{file} was not written, because no scenario with measures ran"
-            ))
-            .with_help("select one, as `--only baseline` does"));
         } else {
             for (subject, summary) in &results {
                 baseline.record(subject, summary);

@@ -31,7 +31,7 @@ use std::sync::atomic::AtomicBool;
 use whitewater_campaign::shard::Shard;
 use whitewater_components::internal::ComponentScenario;
 use whitewater_report::format::pluralize;
-use whitewater_report::internal::{BASELINE_SEEDS, SuiteExt, takes_part_in_baseline};
+use whitewater_report::internal::{SuiteExt, takes_part_in_baseline};
 use whitewater_report::subject::{shell_quote, start_message};
 use whitewater_report::test_report::Suite;
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
@@ -72,26 +72,13 @@ pub(crate) fn test(
     let command_options = fuzz_args.runs.command_options(program);
     let mut rows = prepare_scenarios(&scenarios, None, &command_options, systems)?;
     let all_jobs = build_jobs(&rows, &test_args.folder.report_dir);
-    let suite = plan_suite(
-        &mut rows,
-        &suite_size,
-        system.zip(probe.as_mut()),
-        &budget,
-        &baseline,
-        test_args,
-        global_args,
-    );
+    let probed = system.zip(probe.as_mut());
+    let suite = plan_suite(&mut rows, &suite_size, probed, &budget, &baseline, test_args, global_args);
     if rows.is_empty() && parts.is_empty() && !test_args.regressions {
-        let lacks_baseline = baseline.time_scale().is_none()
-            && BASELINE_SCENARIOS.iter().any(|suite_entry| test_args.selects(&suite_entry.qualified_name()));
-        let message = if lacks_baseline && !test_args.only.is_empty() {
-            "nothing ran: the selected scenarios need a baseline; record one with --record-baseline"
-        } else {
-            "nothing ran: no scenario is selected; `test -v` lists them"
-        };
-        return Err(CliError::unprefixed(Exit::NothingRan, [message]));
+        return Err(nothing_ran(test_args, &baseline));
     }
     check_name_filters(test_args, &scenarios)?;
+    baseline.check_recording(&rows, budget.baseline_runs(suite_size.baseline_steps))?;
     if budget.has_random_seeds {
         eprint(format_args!("random seeds; to reproduce: --first-seed {}", budget.first_seed));
     }
@@ -132,6 +119,17 @@ pub(crate) fn test(
     })
 }
 
+fn nothing_ran(test_args: &TestArgs, baseline: &BaselineUse) -> CliError {
+    let lacks_baseline = baseline.time_scale().is_none()
+        && BASELINE_SCENARIOS.iter().any(|suite_entry| test_args.selects(&suite_entry.qualified_name()));
+    let message = if lacks_baseline && !test_args.only.is_empty() {
+        "nothing ran: the selected scenarios need a baseline; record one with --record-baseline"
+    } else {
+        "nothing ran: no scenario is selected; `test -v` lists them"
+    };
+    CliError::unprefixed(Exit::NothingRan, [message])
+}
+
 fn check_project_for_recording(test_args: &TestArgs, project: Option<&Project>) -> Result<(), CliError> {
     let flags = [
         (test_args.record_known_failures, "--record-known-failures"),
@@ -159,12 +157,7 @@ fn plan_suite(
         gaps::record_untested_features(&mut suite, rows, system, probe);
     }
     global_args.project.iter().for_each(|project| record_excluded_faults(&mut suite, project));
-    let baseline_runs = match baseline {
-        BaselineUse::Absent(_) => 0,
-        BaselineUse::Compare(_) => budget.baseline_runs(size.baseline_steps),
-        // It is recorded rarely, and its size decides what every later test can show.
-        BaselineUse::Record(..) => BASELINE_SEEDS,
-    };
+    let baseline_runs = baseline.runs(budget.baseline_runs(size.baseline_steps));
     assign_seeds(
         rows,
         budget,
@@ -361,7 +354,7 @@ fn check_name_filters(test_args: &TestArgs, scenarios: &[LoadedScenario]) -> Res
         scenarios
             .iter()
             .map(|scenario| scenario.name.clone())
-            .chain(SUITE_SCENARIOS.iter().map(SuiteScenario::qualified_name))
+            .chain(SUITE_SCENARIOS.iter().chain(BASELINE_SCENARIOS).map(SuiteScenario::qualified_name))
             .chain(ComponentScenario::all().map(|scenario| scenario.name().to_owned()))
     };
     match test_args.only.iter().find(|word| names().all(|name| !name.contains(*word))) {

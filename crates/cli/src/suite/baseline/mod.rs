@@ -2,6 +2,7 @@
 //!
 //! A rank test misses harm in a minority of the seeds, so each rare fault is scripted. The times of faults and requests
 //! are drawn from ranges: a fixed time would keep one phase to the heartbeats, and a harmless edit could shift that.
+//! The number of faults does not depend on the system's speed, or a faster system would get more of them.
 //! No scenario sets the system's timeouts, or forces an election.
 
 use crate::suite::catalog::{FeatureRequirement, NEEDS_MEMBERSHIP_CHANGES, SuiteScenario};

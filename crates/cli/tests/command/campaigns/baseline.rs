@@ -74,7 +74,9 @@ fn unchanged_system_passes_with_any_seeds_and_records_the_same_file() {
 fn every_kind_of_worse_measure_fails_with_a_command_that_explains_it() {
     for (scenario, key, value) in [
         ("mine", "failover_time_max", "50ms"),
+        ("mine", "failover_time_p50", "50ms"),
         ("mine", "throughput", "100/s"),
+        (CALM, "commit_latency_p90", "5ms"),
         (CALM, "commit_latency_p50", "5ms"),
         (CALM, "messages_per_request", "1.5"),
         (CALM, "terms", "0"),
@@ -128,13 +130,45 @@ fn improvement_passes_with_a_note() {
 }
 
 #[test]
+fn faster_elections_make_no_measure_worse() {
+    let folder = temp_dir_with("baseline-faster", &[("whitewater.toml", "system = 'whitewater'\n")]);
+    let test = "test -k baseline-failover -k baseline-reads-election";
+    let faster = format!("{test} --set election_timeout=75ms-150ms --set heartbeat=25ms");
+    let [slow, mut fast] = [test, &faster].map(|line| {
+        expect(0, &folder, &format!("{line} --record-baseline"));
+        serde_json::from_str::<Value>(&read(&folder)).unwrap()
+    });
+    // As if the timeouts were constants of the system, which change no checksum.
+    for (name, scenario) in fast["systems"]["whitewater"]["scenarios"].as_object_mut().unwrap() {
+        scenario["measures"] = slow["systems"]["whitewater"]["scenarios"][name]["measures"].clone();
+    }
+    fs::write(folder.join(FILE), fast.to_string()).unwrap();
+    assert!(expect(0, &folder, &faster).contains("better than the baseline"));
+}
+
+#[test]
+fn recording_that_would_be_of_no_use_says_so_before_it_runs() {
+    let folder = temp_dir_with("baseline-useless", &[("whitewater.toml", "system = 'whitewater'\n")]);
+    let error = expect(2, &folder, "test -k snapshots --record-baseline");
+    assert!(error.contains("needs a scenario with measures") && !error.contains("PASSED"), "{error}");
+    for (budget, is_too_small) in [(1_000, true), (10_000_000, false)] {
+        let text =
+            expect(0, &folder, &format!("test -k baseline-calm-three --record-baseline --budget {budget}"));
+        assert_eq!(text.contains("warning: a comparison needs 8 seeds"), is_too_small, "{text}");
+    }
+}
+
+#[test]
 fn merged_shards_give_the_report_of_one_machine_even_without_the_project() {
     let folder = recorded_project("baseline-shards");
     set_recorded(&folder, "mine", "failover_time_max", "50ms");
     expect(3, &folder, TEST);
     for shard in 1..=3 {
         let text = expect(0, &folder, &format!("{TEST} --shard {shard}/3 --report-dir shards/{shard}"));
-        assert!(unwrapped(&text).contains("not compared with the baseline (`merge` does that)"), "{text}");
+        assert!(
+            unwrapped(&text).contains("not compared with the baseline until all shards are merged"),
+            "{text}"
+        );
     }
     expect(3, &folder, "merge shards --report-dir merged");
     for report in ["summary.json", "junit.xml", "summary.md"] {
@@ -158,6 +192,7 @@ fn edit_of_a_scenario_is_either_compared_or_named() {
         ("nodes: 3,", "nodes: 3, expect: [{ committed_at_least: 1 }],", 3, None),
         ("\"throughput\"", "\"throughput\", \"terms\"", 3, Some("`terms` is new")),
         (", \"throughput\"", "", 3, Some("`throughput` is no longer measured")),
+        ("nodes: 3,", "nodes: 3, variants: { five: { nodes: 5 } },", 3, Some("does not run `variants`")),
         ("loss: 0.01", "loss: 0.02", 0, Some("has changed")),
         ("nodes: 3,", "nodes: 3, pre_vote: true,", 0, Some("were `none`, and are now `pre_vote=1`")),
         ("nodes: 3,", "nodes: 3, seed: 1, seeds: 'fixed',", 0, Some("fixed seed")),
@@ -179,7 +214,7 @@ fn pass_names_what_it_could_not_compare() {
         ("--set heartbeat=40ms", "has changed"),
         ("--set pre_vote=0", "the options were"),
         ("--budget 1000", "fewer than 8 seeds"),
-        ("-k baseline-failover --budget 1000", "suite/baseline-failover: new since"),
+        ("-k baseline-failover --budget 1000", "(new since the recording): suite/baseline-failover;"),
         ("--project other.toml", "the file has none for `noraft`"),
     ] {
         let text = unwrapped(&expect(0, &folder, &format!("{TEST} {options}")));
@@ -191,7 +226,7 @@ fn pass_names_what_it_could_not_compare() {
     }
     fs::remove_file(folder.join("scenarios/mine.json")).unwrap();
     let text = unwrapped(&expect(0, &folder, "test --budget 1000"));
-    assert!(text.contains("mine: recorded, but removed"), "{text}");
+    assert!(text.contains("(recorded, but removed") && text.contains("): mine;"), "{text}");
 }
 
 #[test]
@@ -217,25 +252,19 @@ fn runs_that_a_known_failure_ends_are_named_and_a_failing_system_is_not_recorded
         )
     });
     let text = unwrapped(&expect(0, &folder, &format!("{test}{}", String::from_iter(known))));
-    assert!(
-        text.contains("mine: a failure ended ") && text.contains("compared with the baseline;"),
-        "{text}"
-    );
+    assert!(text.contains("(a failure ended ") && text.contains("compared with the baseline;"), "{text}");
 }
 
 #[test]
-fn recording_keeps_other_systems_tests_and_unselected_scenarios() {
+fn recording_keeps_other_systems_and_unselected_scenarios() {
     let folder = recorded_project("baseline-shared");
     let before: Value = serde_json::from_str(&read(&folder)).unwrap();
-    for options in ["--project other.toml", "--test-name other", ""] {
+    for options in ["--project other.toml", ""] {
         expect(0, &folder, &format!("test -k baseline-calm-three --record-baseline {options}"));
     }
     let after: Value = serde_json::from_str(&read(&folder)).unwrap();
     assert_eq!(after["systems"]["whitewater"], before["systems"]["whitewater"]);
-    assert_eq!(
-        Vec::from_iter(after["systems"].as_object().unwrap().keys()),
-        ["noraft", "other", "whitewater"]
-    );
+    assert_eq!(Vec::from_iter(after["systems"].as_object().unwrap().keys()), ["noraft", "whitewater"]);
 }
 
 #[test]

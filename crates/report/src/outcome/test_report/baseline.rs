@@ -107,6 +107,7 @@ impl TestReport {
         let mut notes = Vec::from_iter(scenarios_by_gap.into_iter().map(|(gap, scenarios)| {
             let remedy = match gap {
                 Gap::FixedSeed => "set `seeds` to \"free\"".to_owned(),
+                Gap::Variants => "give each variant a scenario of its own".to_owned(),
                 Gap::TooFewSeeds if self.record.timed => "raise --for".to_owned(),
                 Gap::TooFewSeeds => "use a larger --profile or --budget".to_owned(),
                 Gap::EndedEarly { .. } => "fix that failure".to_owned(),
@@ -121,9 +122,9 @@ impl TestReport {
                 | Gap::NotMeasured(_) => format!("if that is intended, run `{record}`"),
             };
             format!(
-                "not compared with the baseline: {}: {}; {remedy}",
-                scenarios.join(", "),
-                describe_gap(gap)
+                "not compared with the baseline ({}): {}; {remedy}",
+                describe_gap(gap),
+                scenarios.join(", ")
             )
         }));
         if let Some((largest, others)) = comparison.better.split_last() {
@@ -144,7 +145,9 @@ impl TestReport {
             ));
         }
         if !comparison.worse.is_empty() {
-            notes.push(format!("to accept what is worse than the baseline, run `{record}`"));
+            notes.push(format!(
+                "some measures are worse than the baseline; if that is intended, run `{record}`"
+            ));
         }
         notes
     }
@@ -153,7 +156,7 @@ impl TestReport {
     pub(super) fn baseline_details(&self) -> Vec<String> {
         let Some(comparison) = self.baseline_comparison() else {
             let has_baseline = self.suite.as_ref().is_some_and(|suite| suite.baseline.is_some());
-            let reason = if self.record.shards.of > 1 { " (`merge` does that)" } else { "" };
+            let reason = if self.record.shards.of > 1 { " until all shards are merged" } else { "" };
             return Vec::from_iter(has_baseline.then(|| format!("not compared with the baseline{reason}")));
         };
         let mut details = Vec::new();
@@ -213,6 +216,7 @@ fn describe_gap(gap: &Gap) -> String {
             format!("the options were `{}`, and are now `{}`", printable(before), printable(now))
         }
         Gap::FixedSeed => "a fixed seed gives only one value".to_owned(),
+        Gap::Variants => "`test` does not run `variants`".to_owned(),
         Gap::TooFewSeeds => format!("fewer than {MIN_SEEDS} seeds ran"),
         Gap::EndedEarly { ended, runs } => {
             format!(
