@@ -62,7 +62,8 @@ impl BaselineSlot {
             )
             .with_help(&format!("use the release that wrote it, {RECORD_AGAIN}")),
             BaselineError::Damaged(error) => {
-                let (line, column) = (error.line(), error.column());
+                let line = error.line();
+                let column = error.column();
                 let message = format!("damaged baseline: {error}")
                     .replace(&format!(" at line {line} column {column}"), "");
                 FileError::at(&self.file, (line.max(1), column.max(1)), &message)

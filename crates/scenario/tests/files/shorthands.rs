@@ -81,7 +81,8 @@ fn random_values_of_a_list_have_the_paths_of_the_file() {
 #[test]
 fn short_options_go_to_the_system_that_a_full_path_names_later() {
     let expected = parse("system: { program: { pre_vote: 0, rpc_timeout: 1 } }", &[]).unwrap().plan(1).system;
-    let (short, full) = ("pre_vote=false", "system.program.rpc_timeout=1");
+    let short = "pre_vote=false";
+    let full = "system.program.rpc_timeout=1";
     for (fields, overrides) in [("pre_vote: false", &[full][..]), ("", &[short, full]), ("", &[full, short])]
     {
         assert_eq!(parse(fields, overrides).unwrap().plan(1).system, expected, "{fields} {overrides:?}");
