@@ -33,8 +33,8 @@ struct SnapshotReceiver {
     target_index: Index,
     /// The number of applied entries that the follower lacked when the round began.
     lag_entries: u64,
-    /// With flow control, the snapshot and the chunk that were sent last. `None` once the snapshot is acknowledged.
-    in_flight: Option<PartialSnapshot>,
+    /// With flow control, true until the snapshot is acknowledged.
+    is_in_flight: bool,
 }
 
 impl SnapshotTransfers {
@@ -52,7 +52,7 @@ impl SnapshotTransfers {
 
     /// With flow control, the unacknowledged snapshots and their receivers.
     pub(crate) fn in_flight(&self) -> impl Iterator<Item = (NodeId, Snapshot)> {
-        let receivers = self.receivers.iter().filter(|receiver| receiver.in_flight.is_some());
+        let receivers = self.receivers.iter().filter(|receiver| receiver.is_in_flight);
         receivers.map(|receiver| (receiver.node, receiver.partial_snapshot.snapshot))
     }
 
@@ -98,23 +98,21 @@ impl SnapshotTransfers {
     }
 
     /// Records that the leader sent `node` a chunk of `partial_snapshot`, and starts tracking that
-    /// follower if it is not tracked yet. With flow control, returns true if that chunk was in flight already.
+    /// follower if it is not tracked yet.
     pub(crate) fn record_chunk_sent(
         &mut self,
         node: NodeId,
         partial_snapshot: PartialSnapshot,
         has_flow_control: bool,
-    ) -> bool {
+    ) {
         let known_receiver = self.receivers.iter_mut().find(|receiver| receiver.node == node);
-        let is_resend =
-            known_receiver.as_ref().is_some_and(|receiver| receiver.in_flight == Some(partial_snapshot));
         let new_receiver = SnapshotReceiver {
             node,
             partial_snapshot,
             heartbeats_until_timeout: 0,
             target_index: partial_snapshot.snapshot.last_index,
             lag_entries: u64::MAX,
-            in_flight: has_flow_control.then_some(partial_snapshot),
+            is_in_flight: has_flow_control,
         };
         match known_receiver {
             // Only a reply extends the timeout. Otherwise resending to a dead follower would block
@@ -127,7 +125,6 @@ impl SnapshotTransfers {
             }
             None => self.receivers.push(new_receiver),
         }
-        is_resend
     }
 
     /// Records a follower's reply to a snapshot chunk, which restarts the follower's timeout. Returns
@@ -171,7 +168,7 @@ impl SnapshotReceiver {
         timeout_heartbeats: u32,
     ) -> bool {
         self.heartbeats_until_timeout = timeout_heartbeats;
-        self.in_flight.take_if(|_| match_index >= self.partial_snapshot.snapshot.last_index);
+        self.is_in_flight &= match_index < self.partial_snapshot.snapshot.last_index;
         // The lag is only compared at the end of a round (thesis §4.2.1).
         if match_index < self.target_index {
             return true;

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use crate::effects::Effects;
-use crate::features::{ChunkBackoff, Time};
+use crate::features::Time;
 use crate::members::NodeSet;
 use crate::message::{Body, Message};
 use crate::node::Node;
@@ -20,7 +20,7 @@ impl<C: Clone> Node<C> {
             // Without PreVote and CheckQuorum the node has no clock, but peers may still request a
             // pre-vote. A known leader then counts as active until the election timer fires.
             Role::Follower | Role::Candidate if !self.features.pre_vote && !self.features.check_quorum => {
-                self.state.leader.is_some() && self.last_contact.leader_contact_time.is_some()
+                self.state.leader.is_some()
             }
             Role::Follower | Role::Candidate => self
                 .last_contact
@@ -35,7 +35,7 @@ impl<C: Clone> Node<C> {
         let is_active = |(member_slot, &last_contact): (usize, &Time)| {
             member_slot == self.own_member_slot
                 || (self.rules.is_in_touch)(last_contact, self.now, timeout)
-                || self.awaits_slow_chunk(member_slot, last_contact)
+                || self.awaits_slow_message(member_slot, last_contact)
         };
         let active_nodes =
             self.last_contact.voter_reply_times.iter().enumerate().filter(|voter| is_active(*voter));
@@ -51,10 +51,10 @@ impl<C: Clone> Node<C> {
     }
 
     #[cold]
-    fn awaits_slow_chunk(&self, member_slot: usize, last_contact: Time) -> bool {
+    fn awaits_slow_message(&self, member_slot: usize, last_contact: Time) -> bool {
         let extra_time = self.extra_quorum_timeout();
         extra_time > 0
-            && self.snapshot_in_flight_to(self.state.voters[member_slot]).is_some()
+            && self.is_catching_up(member_slot)
             && (self.rules.is_in_touch)(
                 last_contact,
                 self.now,
@@ -62,25 +62,13 @@ impl<C: Clone> Node<C> {
             )
     }
 
-    /// How much longer than usual this node may lead without a quorum, because it waits for a slow snapshot chunk.
-    #[doc(hidden)]
-    pub fn extra_quorum_timeout(&self) -> Time {
-        self.chunk_backoff
-            .filter(|backoff| backoff.commit_index == self.state.commit_index)
-            .map_or(0, |backoff| backoff.extra_time)
-    }
-
     /// Steps down if this leader has not heard from a majority for an election timeout, so that its
     /// clients retry on another node (thesis §6.2). Returns true if it stepped down.
     pub(crate) fn step_down_if_isolated(&mut self, out: &mut impl Effects<C>) -> bool {
         let is_isolated = self.features.check_quorum && !self.has_active_quorum(self.quorum_timeout());
         if is_isolated {
-            if self.snapshot_transfers.in_flight().next().is_some() {
-                let extra_time = self
-                    .extra_quorum_timeout()
-                    .saturating_mul(2)
-                    .saturating_add(self.features.election_timeout_max);
-                self.chunk_backoff = Some(ChunkBackoff { extra_time, commit_index: self.state.commit_index });
+            if self.peer_slots().any(|slot| self.is_catching_up(slot)) {
+                self.wait_longer_next_time();
             }
             self.become_follower(self.state.current_term, None, out);
         }

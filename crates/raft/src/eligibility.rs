@@ -36,7 +36,7 @@ impl<C: Clone> Node<C> {
     }
 
     #[inline]
-    fn tracks_commits(&self) -> bool {
+    pub(crate) fn tracks_commits(&self) -> bool {
         self.features.flow_control && !self.features.habits.campaigns_when_behind
     }
 

@@ -4,7 +4,6 @@
 //! with [`Node::set_clock`](crate::node::Node::set_clock) before it reports an event.
 
 use alloc::vec::Vec;
-use core::mem;
 
 use crate::members::NodeSet;
 use crate::types::{Index, NodeId, Term};
@@ -32,8 +31,8 @@ pub struct Features {
     /// about four messages are in flight at most.
     pub max_in_flight: u64,
     /// Protects slow links and slow followers. Heartbeats repeat no data: a leader resends only what the follower's
-    /// replies show to be missing for longer than such data takes. It compacts its log on time, but keeps in memory the entries that followers
-    /// still need. A node that knows that it lacks committed entries starts no election.
+    /// replies show to be missing. It compacts its log on time, but keeps in memory the entries that followers still need.
+    /// A node that knows that it lacks committed entries starts no election.
     pub flow_control: bool,
     /// The size of unacknowledged entries from which a follower is sent no more. 0 means no limit. See
     /// [`Effects::log_bytes`](crate::effects::Effects::log_bytes).
@@ -141,10 +140,11 @@ impl LastContact {
         self.voter_reply_times.resize(voter_count, now);
     }
 
-    /// Records a reply from a voter in the current term. Returns for how long it had been silent.
-    pub(crate) fn record(&mut self, member_slot: usize, now: Time) -> Time {
-        let last_contact = self.voter_reply_times.get_mut(member_slot);
-        last_contact.map_or(0, |time| now.saturating_sub(mem::replace(time, now)))
+    /// Records a reply from a voter in the current term.
+    pub(crate) fn record(&mut self, member_slot: usize, now: Time) {
+        if let Some(time) = self.voter_reply_times.get_mut(member_slot) {
+            *time = now;
+        }
     }
 }
 
@@ -156,16 +156,17 @@ pub(crate) struct LeadershipTransfer {
     pub(crate) started_at: Time,
 }
 
-/// A catch-up round (thesis §4.2.1), which starts when the leader refuses to promote a learner. Under
-/// load, a distant learner always lags a little; finishing a round in time shows that it keeps up.
+/// A learner's catch-up round (thesis §4.2.1); see `promotion.rs`.
 #[derive(Clone, Copy, Debug, Hash)]
-pub(crate) struct LearnerCatchUpRound {
+pub(crate) struct CatchUpRound {
+    pub(crate) learner: NodeId,
     pub(crate) started_at: Time,
-    /// The index that a learner must reach to finish the round: the leader's commit index when the
-    /// round started.
+    /// The leader's commit index when the round started.
     pub(crate) target_index: Index,
-    /// The learners that reached the target index within an election timeout.
-    pub(crate) caught_up_learners: NodeSet,
+    /// The number and the size of the committed entries that the learner was known to lack then.
+    pub(crate) lag: (u64, u64),
+    /// Whether the learner has reached the target within an election timeout.
+    pub(crate) is_finished: bool,
 }
 
 /// What a log must reach to get this node's vote. The default requires nothing.
@@ -181,14 +182,14 @@ pub(crate) struct RequiredLog {
     pub(crate) committed_entry: (Term, Index),
 }
 
-/// How much longer a leader waits for a follower that has a snapshot chunk in flight.
-///
-/// Heartbeats queue behind a chunk. If one takes longer than the timeout and the quorum needs its receiver, every leader
-/// would step down before the reply. So each such step-down doubles the wait, until the cluster commits again.
-#[derive(Clone, Copy, Debug, Hash)]
-pub(crate) struct ChunkBackoff {
+/// How long a node waits for a slow message; see `slow_quorum.rs`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct SlowQuorum {
+    /// How much longer than usual this node waits, for as long as its commit index is `commit_index`.
     pub(crate) extra_time: Time,
     pub(crate) commit_index: Index,
+    /// The latest term in which this node has lacked entries of its leader, if that decides when it starts an election.
+    pub(crate) lagging_term: Term,
 }
 
 /// An unconfirmed round that a later one has replaced. If a round trip takes longer than the heartbeat interval, only

@@ -1,13 +1,14 @@
 //! Flow control for slow links and slow followers; see [`Features::flow_control`](crate::features::Features).
 //!
 //! Silence does not show a loss: the data may still be on a slow link, or the follower may be restoring a snapshot.
-//! So a heartbeat carries no copy of it. Once the data is [overdue](crate::resend_timer), a heartbeat names the index at
-//! which it ends. A follower that lacks the data rejects that, and only such replies cause a resend.
+//! So a heartbeat carries no copy of it. It names the index at which the data ends. A follower that lacks the data
+//! rejects that, and only such replies cause a [resend](crate::resends).
 //!
 //! Compaction waits for no follower, because a full log would stop writes. The entries that a follower still needs
 //! move to `retained_log`, up to a limit in bytes. A follower beyond that limit needs a snapshot.
 
 use alloc::vec::Vec;
+use core::mem;
 
 use crate::effects::{Effects, Reason, Timer};
 use crate::log::Log;
@@ -16,6 +17,9 @@ use crate::message::{Body, Message};
 use crate::node::Node;
 use crate::progress::Mode;
 use crate::types::{Index, NodeId, Role, Snapshot, Term};
+
+/// The replies to heartbeats do not say whether those were sent before or after a chunk, so the first few prove no loss.
+const MIN_CHUNK_WAIT: u32 = 3;
 
 impl<C> Node<C> {
     /// The part of the log to read for the entries after `index`.
@@ -53,31 +57,52 @@ impl<C: Clone> Node<C> {
         {
             self.retained_log = None;
         }
-        let own_slot = self.own_member_slot;
-        for peer_slot in (0..self.state.voters.len()).filter(|slot| *slot != own_slot) {
-            let reply_time = self.last_contact.voter_reply_times[peer_slot];
-            self.follower(peer_slot).on_heartbeat(reply_time);
+        for peer_slot in self.peer_slots() {
+            let link = &mut self.links[peer_slot];
+            link.entries.on_heartbeat();
+            link.chunks.on_heartbeat();
+            let has_advanced = mem::take(&mut link.has_advanced);
             let progress = &self.state.progress[peer_slot];
             if progress.prev_log_index() < self.last_discarded_index() {
                 self.send_snapshot_or_heartbeat(peer_slot, out);
             } else if progress.mode == Mode::Probe {
                 self.send_entries(peer_slot, 0, out);
             } else {
-                self.send_entries_or_heartbeat(peer_slot, out);
+                self.send_entries_or_heartbeat(peer_slot, has_advanced, out);
             }
         }
         out.set_timer(Timer::Heartbeat, Reason::Leading);
     }
 
-    fn send_entries_or_heartbeat(&mut self, peer_slot: usize, out: &mut impl Effects<C>) {
+    fn send_entries_or_heartbeat(&mut self, peer_slot: usize, has_advanced: bool, out: &mut impl Effects<C>) {
         let progress = self.state.progress[peer_slot];
-        let max_entries = self.send_window.sendable_entries(&progress, out);
-        let has_new_entries = max_entries > 0 && progress.next_index <= self.last_sendable_index();
-        let match_term = self.log_after(progress.match_index).term_at(progress.match_index);
-        match match_term.filter(|_| !self.follower(peer_slot).should_inquire() && !has_new_entries) {
-            Some(term) => self.send_heartbeat_at(peer_slot, (term, progress.match_index), out),
-            None => self.send_entries(peer_slot, max_entries, out),
+        // Only acknowledgements may send a backlog. Heartbeats would pile it up on a slow link.
+        let is_held_back = progress.entries_in_flight() > 0 && self.has_backlog(peer_slot, out);
+        if progress.next_index <= self.last_sendable_index() && !is_held_back {
+            return self.send_batch(peer_slot, out);
         }
+        // While a queue of messages keeps arriving, asking for its end could only overtake it.
+        let is_draining =
+            has_advanced && !self.fits_in_message(progress.match_index, progress.prev_log_index(), out);
+        match self.log_after(progress.match_index).term_at(progress.match_index).filter(|_| is_draining) {
+            Some(term) => self.send_heartbeat_at(peer_slot, (term, progress.match_index), out),
+            None => {
+                self.links[peer_slot].last_asked = progress.prev_log_index();
+                self.send_entries(peer_slot, 0, out);
+            }
+        }
+    }
+
+    /// Returns true if the follower cannot be sent all that it lacks in one more message.
+    pub(crate) fn has_backlog(&self, peer_slot: usize, out: &impl Effects<C>) -> bool {
+        let unsent =
+            self.last_sendable_index().saturating_sub(self.state.progress[peer_slot].prev_log_index());
+        unsent > self.sendable_entries(peer_slot, out) as Index
+    }
+
+    pub(crate) fn fits_in_message(&self, after: Index, up_to: Index, out: &impl Effects<C>) -> bool {
+        up_to.saturating_sub(after)
+            <= out.entries_that_fit(after + 1, self.send_window.entries_per_append) as Index
     }
 
     fn send_heartbeat_at(
@@ -96,15 +121,17 @@ impl<C: Clone> Node<C> {
     }
 
     fn send_snapshot_or_heartbeat(&mut self, peer_slot: usize, out: &mut impl Effects<C>) {
-        let (peer, reply_time) =
-            (self.state.voters[peer_slot], self.last_contact.voter_reply_times[peer_slot]);
-        let is_due = match self.snapshot_in_flight_to(peer) {
-            Some(_) => self.follower(peer_slot).is_chunk_overdue(reply_time),
+        let peer = self.state.voters[peer_slot];
+        let resends = &self.links[peer_slot].chunks;
+        if self.snapshot_in_flight_to(peer).is_none() {
             // A transfer to a node that is down would hold on to a snapshot and to entries for nothing.
-            None => self.is_responsive(peer),
-        };
-        if is_due {
-            return self.send_snapshot(peer_slot, out);
+            if self.is_responsive(peer) {
+                return self.send_snapshot(peer_slot, out);
+            }
+        } else if (self.feature_rules.resends_chunk)(resends.waited(), resends.max_wait().max(MIN_CHUNK_WAIT))
+        {
+            // The heartbeat follows even so, because its reply shows whether heartbeats overtake chunks.
+            self.send_snapshot(peer_slot, out);
         }
         // While probing, the leader takes a rejection of this heartbeat as stale. An acceptance replaces a lost
         // acknowledgement of the snapshot.
@@ -169,17 +196,14 @@ impl<C: Clone> Node<C> {
 
     /// The lowest index below `up_to` after which a follower needs entries that can be retained.
     fn lowest_needed_index(&self, up_to: Index, out: &impl Effects<C>) -> Option<Index> {
-        let views = self.state.progress.iter().zip(&self.resend_timers);
+        let views = &self.state.progress;
         let followers = self.state.voters.iter().zip(views).filter(|(peer, _)| **peer != self.state.id);
-        let needed_indexes = followers.flat_map(|(peer, (progress, timer))| {
+        let needed_indexes = followers.flat_map(|(peer, progress)| {
             let is_catching_up = self.snapshot_transfers.sent_to(*peer).is_some();
             let is_active = (self.feature_rules.retains_entries)(is_catching_up, self.is_responsive(*peer));
             let snapshot_index = self.snapshot_in_flight_to(*peer).map(|snapshot| snapshot.last_index);
             // Entries in flight may be lost. While probing, matchIndex says nothing about what is missing.
-            let match_index = match progress.mode {
-                Mode::Replicate => Some(progress.match_index),
-                Mode::Probe => timer.entries_in_flight().map(|flight| flight.after.max(progress.match_index)),
-            };
+            let match_index = (progress.mode == Mode::Replicate).then_some(progress.match_index);
             // A silent follower may be gone for good, or only restarting, so it is worth one window of entries.
             let is_close = move |index| {
                 !is_catching_up && index >= self.released_index && self.send_window.holds(index, up_to, out)

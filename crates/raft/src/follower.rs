@@ -28,6 +28,7 @@ impl<C: Clone> Node<C> {
         let has_gap = prev_log_index > self.state.log.last_index();
         // The consistency check (§5.3): if the previous entry matches, so does the whole log before it.
         if has_gap || !(self.rules.previous_matches)(&self.rule_view(from, message)) {
+            self.note_lag();
             return self.send_append_rejection(from, prev_log_index, out);
         }
         let old_last_index = self.state.log.last_index();

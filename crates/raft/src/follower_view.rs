@@ -2,35 +2,37 @@
 //! matchIndex < nextIndex <= the leader's last index + 1, and that matchIndex has not fallen.
 
 use crate::effects::Effects;
-use crate::features::{Features, Time};
 use crate::node::Node;
 use crate::progress::{Mode, Progress};
-use crate::resend_timer::{Load, ResendTimer};
+use crate::resends::Link;
 use crate::rules::FeatureRules;
 use crate::types::Index;
 
-/// One follower's [`Progress`] and, with flow control, its resend timer.
+/// Less than this part of the window costs about as much as the heartbeat that asks for it, so its copies need no backoff. It is
+/// 128 bytes of the default window. A driver that cannot measure its commands makes the window smaller instead.
+const TINY_FLIGHTS_PER_WINDOW: u64 = 1 << 15;
+
+/// What a leader does about a rejection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Rejection {
+    /// Nothing: the request no longer matters, or may have overtaken slow data.
+    Ignored,
+    /// The stream continues from matchIndex.
+    Rewound,
+    /// The leader probes from an earlier index.
+    NeedsProbe,
+}
+
+/// One follower's [`Progress`] and, with flow control, its link.
 pub(crate) struct FollowerView<'a, C> {
     progress: &'a mut Progress,
-    timer: Option<&'a mut ResendTimer>,
+    link: Option<&'a mut Link>,
     last_index: Index,
-    now: Time,
-    features: &'a Features,
+    window_bytes: u64,
     rules: &'a FeatureRules<C>,
     /// False if the node has a planted bug, which breaks the invariants on purpose.
     #[cfg(debug_assertions)]
     is_checked: bool,
-}
-
-/// What a rejection means.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Rejection {
-    /// It answers a request that no longer matters.
-    Stale,
-    /// Its request may have overtaken earlier entries, which are not overdue.
-    Early,
-    /// The follower needs earlier entries.
-    Current,
 }
 
 impl<C> Node<C> {
@@ -38,10 +40,9 @@ impl<C> Node<C> {
     pub(crate) fn follower(&mut self, slot: usize) -> FollowerView<'_, C> {
         FollowerView {
             progress: &mut self.state.progress[slot],
-            timer: self.resend_timers.get_mut(slot),
+            link: self.links.get_mut(slot),
             last_index: self.state.log.last_index(),
-            now: self.now,
-            features: &self.features,
+            window_bytes: self.features.max_bytes_in_flight,
             rules: &self.feature_rules,
             #[cfg(debug_assertions)]
             is_checked: self.invariant_checker.is_enabled(),
@@ -52,8 +53,8 @@ impl<C> Node<C> {
     pub(crate) fn reset_followers(&mut self) {
         self.state.progress.fill(Progress::new(self.state.log.last_index()));
         if self.features.flow_control {
-            self.resend_timers.clear();
-            self.resend_timers.resize(self.state.voters.len(), ResendTimer::NEW);
+            self.links.clear();
+            self.links.resize(self.state.voters.len(), Link::default());
         }
     }
 
@@ -65,9 +66,8 @@ impl<C> Node<C> {
             .map(|slot| slot.map_or(new_progress, |slot| self.state.progress[slot]))
             .collect();
         if self.features.flow_control {
-            let timer = |slot: &Option<usize>| self.resend_timers.get((*slot)?).copied();
-            self.resend_timers =
-                old_slots.iter().map(|slot| timer(slot).unwrap_or(ResendTimer::NEW)).collect();
+            let link = |slot: &Option<usize>| self.links.get((*slot)?).copied();
+            self.links = old_slots.iter().map(|slot| link(slot).unwrap_or_default()).collect();
         }
     }
 
@@ -102,13 +102,10 @@ impl<C> FollowerView<'_, C> {
 
     /// Records that the entries after `after` and up to `last_sent` were sent.
     #[inline(always)]
-    pub(crate) fn on_entries_sent(&mut self, after: Index, last_sent: Index, out: &impl Effects<C>) {
+    pub(crate) fn on_entries_sent(&mut self, after: Index, last_sent: Index) {
         self.change(|progress| progress.record_sent(last_sent));
-        if let Some(timer) = self.timer.as_mut().filter(|_| last_sent > after) {
-            timer.on_entries_sent(self.now, (after, last_sent), || out.log_bytes(after, last_sent));
-            if timer.take_single_flight() {
-                self.pause();
-            }
+        if let Some(link) = self.link.as_mut().filter(|_| last_sent > after) {
+            link.last_sent = last_sent;
         }
     }
 
@@ -117,21 +114,18 @@ impl<C> FollowerView<'_, C> {
         self.change(|progress| progress.record_sent(last_index));
     }
 
-    /// Records that a chunk of the snapshot that ends at `last_index` was sent.
-    pub(crate) fn on_chunk_sent(&mut self, last_index: Index, is_resend: bool) {
+    pub(crate) fn on_chunk_sent(&mut self) {
+        // The follower cannot accept entries until the snapshot is complete.
         self.pause();
-        match &mut self.timer {
-            Some(timer) if is_resend && timer.has_chunk_in_flight() => {
-                timer.on_resend(self.now, 0, self.features)
-            }
-            Some(timer) => timer.start(self.now, (0, last_index), Load::Chunk),
-            None => {}
+        if let Some(link) = &mut self.link {
+            link.last_sent = 0;
+            link.chunks.on_resend();
         }
     }
 
     pub(crate) fn on_chunk_acknowledged(&mut self) {
-        if let Some(timer) = &mut self.timer {
-            timer.finish(self.now, self.features);
+        if let Some(link) = &mut self.link {
+            link.chunks.on_progress();
         }
     }
 
@@ -143,140 +137,98 @@ impl<C> FollowerView<'_, C> {
     /// Records that the logs match up to `match_index`. Returns true if that is news.
     #[inline(always)]
     pub(crate) fn on_accepted(&mut self, match_index: Index, out: &impl Effects<C>) -> bool {
-        let was_probing = self.progress.mode == Mode::Probe;
+        let before = *self.progress;
         let has_advanced = self.change(|progress| progress.accept(match_index));
-        if was_probing {
-            self.time_acceptance_of_probe(match_index, has_advanced, out);
-        } else if has_advanced {
-            self.time_progress(match_index, true, out);
+        let Some(link) = &mut self.link else { return has_advanced };
+        if has_advanced {
+            link.has_advanced = true;
+            link.has_rewound = false;
+            link.entries.on_progress();
+        }
+        if before.mode == Mode::Probe {
+            let last_sent = link.last_sent;
+            if has_advanced {
+                link.chunks.on_progress();
+            }
+            // The follower has answered a heartbeat that followed the probe, but not the probe. Ending it resends its entries.
+            if match_index == before.prev_log_index() && last_sent > self.progress.match_index {
+                link.entries.on_unanswered();
+                if !self.try_resend(out) {
+                    self.change(|progress| progress.record_sent(last_sent));
+                }
+            }
         }
         has_advanced
     }
 
-    fn time_acceptance_of_probe(&mut self, match_index: Index, has_advanced: bool, out: &impl Effects<C>) {
-        let is_streaming = self.progress.mode == Mode::Replicate;
-        let flight = self.timer.as_ref().and_then(|timer| timer.entries_in_flight());
-        // A heartbeat has ended the probe. The probe's own entries may still be on their way.
-        if let Some(flight) = flight.filter(|flight| is_streaming && flight.after == match_index)
-            && self.progress.match_index == match_index
-            && !self.are_entries_overdue()
-        {
-            return self.change(|progress| progress.record_sent(flight.last_index));
-        }
-        let Some(timer) = self.timer.as_mut().filter(|_| has_advanced) else { return };
-        if is_streaming {
-            timer.on_caught_up();
-        }
-        // While probing, nextIndex is only a guess. Entries before it are in flight only if the last flight began before it.
-        let has_sent =
-            is_streaming || flight.is_some_and(|flight| flight.after < self.progress.prev_log_index());
-        self.time_progress(match_index, has_sent, out);
-    }
-
-    /// `has_sent` says whether the entries before nextIndex were sent. They are then the next flight.
-    #[inline(always)]
-    fn time_progress(&mut self, match_index: Index, has_sent: bool, out: &impl Effects<C>) {
-        let Some(timer) = &mut self.timer else { return };
-        let last_sent = self.progress.prev_log_index();
-        if timer.on_progress(self.now, match_index, self.features) && has_sent && last_sent > match_index {
-            let bytes = out.log_bytes(match_index, last_sent);
-            timer.start(self.now, (match_index, last_sent), Load::Entries { bytes });
-        }
-    }
-
-    /// Records the first reply after a long silence.
-    pub(crate) fn on_return(&mut self) {
-        if let Some(timer) = &mut self.timer {
-            timer.on_return(self.now);
-        }
-    }
-
-    /// Decides what the rejection of the request with this `prev_log_index` means. After an early one, the follower is sent
-    /// nothing new until it has the entries up to there, because it would reject that too.
-    pub(crate) fn on_rejected(&mut self, prev_log_index: Index) -> Rejection {
+    /// Handles the rejection of the request with this `prev_log_index`. `has_backlog` says that more than a message is unsent.
+    pub(crate) fn on_rejected(
+        &mut self,
+        prev_log_index: Index,
+        has_backlog: bool,
+        out: &impl Effects<C>,
+    ) -> Rejection {
+        let progress = *self.progress;
+        let probe_if = |is_needed| if is_needed { Rejection::NeedsProbe } else { Rejection::Ignored };
+        let is_current = progress.is_current_rejection(prev_log_index);
         // A follower rejects a request of an earlier term in the current one. The leader's log may have been longer then.
-        if prev_log_index > self.last_index && self.rules.ignores_rejections_beyond_log {
-            return Rejection::Stale;
+        if prev_log_index > self.last_index {
+            return probe_if(is_current && !self.rules.ignores_rejections_beyond_log);
         }
-        let flight = self.timer.as_ref().and_then(|timer| timer.entries_in_flight());
-        let is_cheap =
-            self.timer.as_ref().is_some_and(|timer| timer.is_resend_cheap(self.now, self.features));
-        // The acknowledgement of the overtaken entries may have arrived first.
-        if is_cheap && self.progress.mode == Mode::Replicate && prev_log_index == self.progress.match_index {
-            return Rejection::Current;
+        let Some(link) = self.link.as_mut().filter(|_| progress.mode == Mode::Replicate) else {
+            return probe_if(is_current);
+        };
+        // The follower has got further since, or the stream has already gone back beyond this request.
+        if !(progress.match_index..progress.next_index).contains(&prev_log_index) {
+            return Rejection::Ignored;
         }
-        if flight.is_some_and(|flight| prev_log_index > flight.after.max(self.progress.match_index)) {
-            // The stream has already gone back beyond this request.
-            if prev_log_index > self.progress.prev_log_index() {
-                return Rejection::Stale;
+        if prev_log_index == progress.prev_log_index() || prev_log_index == link.last_asked {
+            // The request was a heartbeat, which may have overtaken the entries.
+            if is_current {
+                link.entries.on_missing();
             }
-            if is_cheap || self.are_entries_overdue() {
-                return Rejection::Current;
-            }
-            if self.change(|progress| progress.back_up(prev_log_index + 1))
-                && let Some(timer) = &mut self.timer
-            {
-                timer.on_gap();
-            }
-            return Rejection::Early;
+            return probe_if(is_current && self.try_resend(out));
         }
-        if self.progress.is_current_rejection(prev_log_index) { Rejection::Current } else { Rejection::Stale }
+        if link.entries.is_link_slow() {
+            return probe_if(is_current && self.try_resend(out));
+        }
+        link.entries.on_resend();
+        // The follower has dropped entries. A probe would stop the stream for a round trip, and the burst after it is the most
+        // likely to be reordered. But a large backlog may fill the link, so it waits for a probe unless the gap has closed.
+        let has_gap_closed = prev_log_index == progress.match_index;
+        let is_backlog_large =
+            has_backlog && out.log_bytes(progress.match_index, self.last_index) > self.window_bytes / 4;
+        if (has_gap_closed || !is_backlog_large) && !link.has_rewound {
+            link.has_rewound = true;
+            self.change(Progress::rewind);
+            return Rejection::Rewound;
+        }
+        probe_if(is_current)
+    }
+
+    /// Returns true, and records a resend, if one is due.
+    fn try_resend(&mut self, out: &impl Effects<C>) -> bool {
+        let Some(link) = &mut self.link else { return true };
+        let is_due = link.entries.waited() >= link.entries.max_wait()
+            || out.log_bytes(self.progress.match_index, link.last_sent)
+                <= self.window_bytes / TINY_FLIGHTS_PER_WINDOW
+            || !self.rules.waits_for_entries_in_flight;
+        if is_due {
+            link.entries.on_resend();
+        }
+        is_due
     }
 
     /// Probes from `next_index`, after a current rejection. Returns true if that is before the last request.
     pub(crate) fn probe_from(&mut self, next_index: Index) -> bool {
-        let has_decreased = self.change(|progress| progress.back_up(next_index));
-        if let Some(timer) = self.timer.as_mut().filter(|_| has_decreased) {
-            match timer.entries_in_flight() {
-                Some(flight) if next_index > flight.after => {
-                    timer.on_resend(self.now, next_index - 1, self.features)
-                }
-                // The logs differ before the flight.
-                Some(_) => timer.cancel(),
-                None => {}
-            }
-        }
-        has_decreased
+        self.change(|progress| progress.back_up(next_index))
     }
 
     /// Forgets what the follower has acknowledged, and probes its log from `last_index` backwards.
     pub(crate) fn reset(&mut self, last_index: Index) {
         *self.progress = Progress::new(last_index);
-        if let Some(timer) = &mut self.timer {
-            timer.cancel();
+        if let Some(link) = &mut self.link {
+            **link = Link::default();
         }
-    }
-
-    pub(crate) fn on_heartbeat(&mut self, reply_time: Time) {
-        if let Some(timer) = &mut self.timer {
-            timer.on_heartbeat(reply_time);
-        }
-    }
-
-    /// Returns true if a heartbeat should ask whether the follower has all that it was sent. If not, it must name only
-    /// acknowledged entries, because it may overtake the others.
-    pub(crate) fn should_inquire(&mut self) -> bool {
-        let is_overdue = self.are_entries_overdue();
-        if is_overdue && let Some(timer) = &mut self.timer {
-            timer.on_inquiry();
-        }
-        is_overdue
-    }
-
-    fn are_entries_overdue(&self) -> bool {
-        self.timer.as_ref().is_none_or(|timer| timer.is_overdue(self.now, self.features))
-            || !self.rules.waits_for_entries_in_flight
-    }
-
-    /// Returns true if the follower still lacked its chunk at `reply_time`, long after that was sent.
-    pub(crate) fn is_chunk_overdue(&self, reply_time: Time) -> bool {
-        // A late or duplicate reply can end the flight. Without one, nothing else would ever send a chunk again.
-        let Some(timer) = self.timer.as_ref().filter(|timer| timer.has_chunk_in_flight()) else {
-            return true;
-        };
-        let (waited, timeout) = timer.wait_at(reply_time, self.features);
-        // The rule takes 32 bits.
-        let scaled = |time: Time| u32::try_from(time / ((timeout >> 31) + 1)).unwrap_or(u32::MAX);
-        (self.rules.resends_chunk)(scaled(waited), scaled(timeout).max(1))
     }
 }

@@ -3,7 +3,7 @@
 
 use core::hash::{Hash, Hasher};
 
-use crate::features::RequiredLog;
+use crate::features::{RequiredLog, SlowQuorum};
 use crate::node::Node;
 use crate::state::State;
 use crate::types::Role;
@@ -14,15 +14,15 @@ impl<C: Hash> Hash for Node<C> {
             state,
             disk,
             last_contact,
-            resend_timers,
+            links,
             required_log,
             granted_pre_votes: pre_votes,
             transfer,
-            learner_catch_up_round: catch_up_round,
+            catch_up_rounds,
             owed_acknowledgement,
             reads,
             snapshot_transfers,
-            chunk_backoff,
+            slow_quorum,
             lease_rounds,
             released_index,
             retained_log,
@@ -59,14 +59,14 @@ impl<C: Hash> Hash for Node<C> {
         if *required_log != RequiredLog::default() {
             required_log.hash(hasher);
         }
-        if chunk_backoff.is_some() || !lease_rounds.is_empty() || *released_index > 0 {
-            (chunk_backoff, lease_rounds, released_index).hash(hasher);
+        if *slow_quorum != SlowQuorum::default() || !lease_rounds.is_empty() || *released_index > 0 {
+            (slow_quorum, lease_rounds, released_index).hash(hasher);
         }
-        if state.role == Role::Leader && !resend_timers.is_empty() {
-            resend_timers.hash(hasher);
+        if state.role == Role::Leader && !links.is_empty() {
+            links.hash(hasher);
         }
-        if let Some(round) = catch_up_round {
-            round.hash(hasher);
+        if !catch_up_rounds.is_empty() {
+            catch_up_rounds.hash(hasher);
         }
         if let Some(owed) = owed_acknowledgement {
             owed.hash(hasher);

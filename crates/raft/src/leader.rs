@@ -6,7 +6,7 @@ use crate::effects::{Effects, Reason, Record, Suffix, Timer};
 use crate::follower_view::Rejection;
 use crate::message::{Body, Message, Verdict};
 use crate::node::Node;
-use crate::progress::{Mode, Progress};
+use crate::progress::Mode;
 use crate::quorum;
 use crate::types::{Entry, Index, Role};
 
@@ -31,8 +31,9 @@ impl<C: Clone> Node<C> {
 
     /// Sends every follower its missing entries, without waiting for the next heartbeat.
     pub(crate) fn broadcast_append(&mut self, out: &mut impl Effects<C>) {
-        let window = self.send_window;
-        self.send_to_all(|progress, out| Some(window.sendable_entries(progress, out)), out);
+        for peer_slot in self.peer_slots() {
+            self.send_batch(peer_slot, out);
+        }
     }
 
     /// Sends a heartbeat to every follower (§5.2). It resends unacknowledged entries (§5.1), unless the
@@ -42,14 +43,13 @@ impl<C: Clone> Node<C> {
         if self.features.flow_control {
             return self.broadcast_paced_heartbeat(out);
         }
-        let window = self.send_window;
         self.rewind_followers();
-        self.send_to_all(
-            |progress, out| {
-                Some(if progress.mode == Mode::Probe { 0 } else { window.sendable_entries(progress, out) })
-            },
-            out,
-        );
+        for peer_slot in self.peer_slots() {
+            match self.state.progress[peer_slot].mode {
+                Mode::Probe => self.send_entries(peer_slot, 0, out),
+                Mode::Replicate => self.send_batch(peer_slot, out),
+            }
+        }
         out.set_timer(Timer::Heartbeat, Reason::Leading);
     }
 
@@ -70,13 +70,12 @@ impl<C: Clone> Node<C> {
 
     /// Sends a batch to each follower that is ready for one. Returns true if all were.
     #[inline(always)]
-    pub(crate) fn send_to_ready_followers<E: Effects<C>>(&mut self, out: &mut E) -> bool {
-        let (window, last_index) = (self.send_window, self.last_sendable_index());
-        let max_entries_if_ready = |progress: &Progress, out: &E| {
-            let sendable_entries = window.sendable_entries(progress, out);
-            window.is_ready(progress, last_index, sendable_entries).then_some(sendable_entries)
-        };
-        self.send_to_all(max_entries_if_ready, out)
+    pub(crate) fn send_to_ready_followers(&mut self, out: &mut impl Effects<C>) -> bool {
+        let mut were_all_ready = true;
+        for peer_slot in self.peer_slots() {
+            were_all_ready &= self.send_if_ready(peer_slot, out);
+        }
+        were_all_ready
     }
 
     /// Appends an entry and starts writing it. It may be sent before it is durable (thesis §10.2.1).
@@ -104,25 +103,27 @@ impl<C: Clone> Node<C> {
         }
     }
 
-    /// Sends each follower at most `max_entries_for(progress)` entries, or no message if that is
-    /// `None`. Returns true if every follower was sent a message.
     #[inline(always)]
-    fn send_to_all<E: Effects<C>>(
-        &mut self,
-        max_entries_for: impl Fn(&Progress, &E) -> Option<usize>,
-        out: &mut E,
-    ) -> bool {
-        let mut skipped_any_follower = false;
-        for peer_slot in 0..self.state.voters.len() {
-            if peer_slot == self.own_member_slot {
-                continue;
-            }
-            match max_entries_for(&self.state.progress[peer_slot], out) {
-                Some(max_entries) => self.send_entries(peer_slot, max_entries, out),
-                None => skipped_any_follower = true,
-            }
+    pub(crate) fn peer_slots(&self) -> impl Iterator<Item = usize> + use<C> {
+        let own_slot = self.own_member_slot;
+        (0..self.state.voters.len()).filter(move |slot| *slot != own_slot)
+    }
+
+    /// Sends the entries that fit in the window, or a heartbeat if there are none.
+    pub(crate) fn send_batch(&mut self, peer_slot: usize, out: &mut impl Effects<C>) {
+        self.send_entries(peer_slot, self.sendable_entries(peer_slot, out), out);
+    }
+
+    /// The max number of entries that the follower may be sent now.
+    #[inline(always)]
+    pub(crate) fn sendable_entries(&self, peer_slot: usize, out: &impl Effects<C>) -> usize {
+        let progress = &self.state.progress[peer_slot];
+        if self.links.get(peer_slot).is_some_and(|link| link.entries.is_link_slow())
+            && progress.entries_in_flight() > 0
+        {
+            return 0;
         }
-        !skipped_any_follower
+        self.send_window.sendable_entries(progress, out)
     }
 
     /// Sends at most `max_entries` entries from nextIndex on. Sends the snapshot if the log no longer has the entry before
@@ -144,7 +145,7 @@ impl<C: Clone> Node<C> {
         let body =
             Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit: state.commit_index };
         out.send(state.voters[peer_slot], Message { term: state.current_term, body });
-        self.follower(peer_slot).on_entries_sent(prev_log_index, last_sent_index, out);
+        self.follower(peer_slot).on_entries_sent(prev_log_index, last_sent_index);
     }
 
     /// Handles the reply to an AppendEntries or InstallSnapshot.
@@ -176,8 +177,13 @@ impl<C: Clone> Node<C> {
         if match_index > last_index {
             return;
         }
+        let was_probing = self.state.progress[peer_slot].mode == Mode::Probe;
         // A duplicate or reordered reply does not advance matchIndex, so it cannot commit anything.
         let has_advanced = self.follower(peer_slot).on_accepted(match_index, out);
+        // The leader waits for its probe's entries. Ask whether they are slow, or their acknowledgement was lost.
+        if was_probing && self.state.progress[peer_slot].entries_in_flight() > 0 {
+            self.send_entries(peer_slot, 0, out);
+        }
         if has_advanced {
             self.advance_commit(out);
             let timeout_heartbeats = self.feature_rules.snapshot_patience;
@@ -206,7 +212,7 @@ impl<C: Clone> Node<C> {
     #[inline(always)]
     fn send_if_ready(&mut self, peer_slot: usize, out: &mut impl Effects<C>) -> bool {
         let progress = &self.state.progress[peer_slot];
-        let sendable_entries = self.send_window.sendable_entries(progress, out);
+        let sendable_entries = self.sendable_entries(peer_slot, out);
         let is_ready = self.send_window.is_ready(progress, self.last_sendable_index(), sendable_entries);
         if is_ready {
             self.send_entries(peer_slot, sendable_entries, out);
@@ -227,9 +233,16 @@ impl<C: Clone> Node<C> {
         if self.features.recover_wiped {
             self.maybe_send_match_check(peer_slot, prev_log_index, out);
         }
-        // Replies can be delayed or duplicated, and a stale rejection must not undo later progress.
-        if self.follower(peer_slot).on_rejected(prev_log_index) != Rejection::Current {
-            return;
+        // Every heartbeat during a transfer names the end of the snapshot.
+        if self.snapshot_in_flight_to(self.state.voters[peer_slot]).is_some() {
+            self.links[peer_slot].chunks.on_missing();
+        }
+        let has_backlog = self.features.flow_control && self.has_backlog(peer_slot, out);
+        match self.follower(peer_slot).on_rejected(prev_log_index, has_backlog, out) {
+            // Replies can be delayed or duplicated, and a stale rejection must not undo later progress.
+            Rejection::Ignored => return,
+            Rejection::Rewound => return self.send_batch(peer_slot, out),
+            Rejection::NeedsProbe => {}
         }
         let backtrack = (self.rules.back_up)(&self.rule_view(self.state.voters[peer_slot], message));
         // Only a planted bug takes this branch: a leader never truncates its own log (§5.3).
@@ -241,11 +254,7 @@ impl<C: Clone> Node<C> {
         // A correct follower's rejection always lowers nextIndex. Otherwise wait for the next heartbeat,
         // because an immediate retry would be rejected again.
         if self.follower(peer_slot).probe_from(backtrack.next_index) {
-            self.send_entries(
-                peer_slot,
-                self.send_window.sendable_entries(&self.state.progress[peer_slot], out),
-                out,
-            );
+            self.send_batch(peer_slot, out);
         }
     }
 

@@ -124,7 +124,7 @@
 //!   default: see [`recover_wiped`](features::Features::recover_wiped).
 //! - *With flow control, a node that lacks committed entries starts no election.* It could not win, and a new term voids
 //!   the data in flight. `eligibility.rs` has this check, which every vote passes.
-//! - *CheckQuorum backs off for slow snapshot chunks*, because heartbeats queue behind them.
+//! - *CheckQuorum and a lagging follower back off for slow messages*, because heartbeats queue behind them.
 //! - *Requests without a leader are refused, not queued.* The client decides how long it waits.
 //!
 //! # Example: an election
@@ -232,14 +232,16 @@ pub mod message;
 pub mod node;
 mod pre_vote;
 pub mod progress;
+mod promotion;
 #[doc(hidden)]
 pub mod quorum;
 mod reads;
 mod reconfigure;
-mod resend_timer;
+mod resends;
 #[doc(hidden)]
 pub mod rules;
 pub mod service;
+mod slow_quorum;
 mod snapshot_chunks;
 pub mod state;
 mod transfer;

@@ -80,12 +80,7 @@ impl SendWindow {
         if self.max_in_flight == 0 {
             return self.entries_per_append;
         }
-        let in_flight = match progress.mode {
-            // While probing, the entries between matchIndex and nextIndex have not been sent.
-            Mode::Probe => 0,
-            Mode::Replicate => progress.prev_log_index().saturating_sub(progress.match_index),
-        };
-        let remaining_window = self.max_in_flight.saturating_sub(in_flight);
+        let remaining_window = self.max_in_flight.saturating_sub(progress.entries_in_flight());
         self.entries_per_append.min(usize::try_from(remaining_window).unwrap_or(usize::MAX))
     }
 }
@@ -125,6 +120,15 @@ impl Progress {
     #[must_use]
     pub fn prev_log_index(&self) -> Index {
         self.next_index.saturating_sub(1)
+    }
+
+    #[inline]
+    pub(crate) fn entries_in_flight(&self) -> u64 {
+        match self.mode {
+            // While probing, the entries between matchIndex and nextIndex have not been sent.
+            Mode::Probe => 0,
+            Mode::Replicate => self.prev_log_index().saturating_sub(self.match_index),
+        }
     }
 
     /// Records that the logs match up to `match_index`, and returns true if matchIndex has increased.

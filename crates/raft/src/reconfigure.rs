@@ -9,15 +9,10 @@ use alloc::vec::Vec;
 use core::iter;
 
 use crate::effects::{Effects, Record};
-use crate::features::{LearnerCatchUpRound, Time};
 use crate::members::{IndexedMembers, Members, NodeSet};
 use crate::node::Node;
 use crate::quorum;
 use crate::types::{Index, NodeId, Role, Snapshot};
-
-/// How long a learner that has finished a catch-up round stays eligible for promotion, in max
-/// election timeouts since the round started.
-const CATCH_UP_VALID_ELECTION_TIMEOUTS: Time = 4;
 
 /// Why a node rejected a membership change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -54,12 +49,17 @@ impl<C: Clone> Node<C> {
         learners: NodeSet,
         out: &mut impl Effects<C>,
     ) -> Result<Index, MembershipError> {
-        self.check_change(voters, learners)?;
+        self.check_change(voters, learners, out)?;
         self.start_change(voters, learners, out)
     }
 
     /// Returns an error if a change to these members cannot start now.
-    pub(crate) fn check_change(&mut self, voters: NodeSet, learners: NodeSet) -> Result<(), MembershipError> {
+    pub(crate) fn check_change(
+        &mut self,
+        voters: NodeSet,
+        learners: NodeSet,
+        out: &impl Effects<C>,
+    ) -> Result<(), MembershipError> {
         if self.state.role != Role::Leader {
             return Err(MembershipError::NotLeader { hint: self.state.leader });
         }
@@ -76,18 +76,14 @@ impl<C: Clone> Node<C> {
             return Err(MembershipError::TooEarly);
         }
         // Promoting a lagging learner could stall commits until it catches up (thesis §4.2.1).
-        if let Some(node) = voters
-            .iter()
-            .filter(|node| current_members.learners.contains(*node))
-            .find(|node| self.is_lagging(*node))
-        {
-            // Start a catch-up round, so that a later retry can succeed even under constant load.
-            if self.recent_catch_up_round(1).is_none() {
-                self.start_catch_up_round();
-            }
-            return Err(MembershipError::Behind(node));
+        let is_promoted = |node: &NodeId| current_members.learners.contains(*node);
+        let lagging: NodeSet =
+            voters.iter().filter(is_promoted).filter(|node| self.is_lagging(*node, out)).collect();
+        // Start catch-up rounds, so that a later retry can succeed even under constant load.
+        for learner in lagging.iter() {
+            self.start_catch_up_round(learner, out);
         }
-        Ok(())
+        lagging.iter().next().map_or(Ok(()), |learner| Err(MembershipError::Behind(learner)))
     }
 
     /// Starts a change that [`Node::check_change`] has accepted. The node must not have lost its leadership
@@ -119,53 +115,6 @@ impl<C: Clone> Node<C> {
         index.ok_or(MembershipError::Impossible)
     }
 
-    fn is_lagging(&self, learner: NodeId) -> bool {
-        let Some(member_slot) = self.state.slot(learner) else { return false };
-        let timeout = self.features.election_timeout_max;
-        // Under load, the commit index keeps moving. A learner that has finished a recent catch-up
-        // round only needs to have reached that round's target (thesis §4.2.1).
-        let round = self
-            .recent_catch_up_round(CATCH_UP_VALID_ELECTION_TIMEOUTS)
-            .filter(|round| round.caught_up_learners.contains(learner));
-        let target_index = round.map_or(self.state.commit_index, |round| round.target_index);
-        // A learner that has caught up may have failed since, so it must also be responsive.
-        !(self.rules.has_caught_up)(&self.state.progress[member_slot], target_index)
-            || !(self.rules.is_in_touch)(self.last_contact.voter_reply_times[member_slot], self.now, timeout)
-    }
-
-    fn start_catch_up_round(&mut self) {
-        self.learner_catch_up_round = Some(LearnerCatchUpRound {
-            started_at: self.now,
-            target_index: self.state.commit_index,
-            caught_up_learners: NodeSet::default(),
-        });
-    }
-
-    /// The latest catch-up round, if it started less than `max_age_in_timeouts` max election timeouts ago.
-    fn recent_catch_up_round(&self, max_age_in_timeouts: Time) -> Option<LearnerCatchUpRound> {
-        let max_age = self.features.election_timeout_max.saturating_mul(max_age_in_timeouts);
-        self.learner_catch_up_round.filter(|round| self.now.saturating_sub(round.started_at) < max_age)
-    }
-
-    /// Records which learners have reached the target index of the current catch-up round.
-    fn update_catch_up_round(&mut self) {
-        // The retry may come at any time, so a round that is too old to count is replaced.
-        if self.learner_catch_up_round.is_some()
-            && self.recent_catch_up_round(CATCH_UP_VALID_ELECTION_TIMEOUTS).is_none()
-        {
-            self.start_catch_up_round();
-        }
-        // A round only counts if it is finished within one election timeout (thesis §4.2.1).
-        let Some(round) = self.recent_catch_up_round(1) else { return };
-        let has_reached_target = |learner: &NodeId| {
-            self.state
-                .progress(*learner)
-                .is_some_and(|progress| (self.rules.has_caught_up)(progress, round.target_index))
-        };
-        let caught_up_learners = self.state.members.learners.iter().filter(has_reached_target).collect();
-        self.learner_catch_up_round = Some(LearnerCatchUpRound { caught_up_learners, ..round });
-    }
-
     /// Appends a configuration to the leader's log, activates it, and replicates it.
     fn append_members(&mut self, members: Members, out: &mut impl Effects<C>) -> Option<Index> {
         let command = out.command(&members)?;
@@ -177,7 +126,7 @@ impl<C: Clone> Node<C> {
         // The configuration takes effect when it is appended, not when it is committed (§6).
         self.config_history.push(IndexedMembers { index, members });
         self.update_active_members();
-        self.learner_catch_up_round = None;
+        self.catch_up_rounds.clear();
         self.broadcast_append(out);
         self.restart_read_round(out);
         Some(index)
@@ -192,7 +141,7 @@ impl<C: Clone> Node<C> {
         if self.state.role != Role::Leader {
             return;
         }
-        self.update_catch_up_round();
+        self.update_catch_up_rounds(out);
         let members = self.state.members;
         // Leave the joint configuration only if no later configuration is in the log. Otherwise the final
         // configuration could be appended twice.

@@ -22,9 +22,8 @@ impl<C: Clone> Node<C> {
         let chunk_count = out.pieces(&snapshot);
         // Without flow control, a snapshot that fits in one message needs no transfer state, and entries can follow it.
         if chunk_count > 1 || self.features.flow_control {
-            let is_resend =
-                self.snapshot_transfers.record_chunk_sent(to, partial_snapshot, self.features.flow_control);
-            self.follower(peer_slot).on_chunk_sent(snapshot.last_index, is_resend);
+            self.snapshot_transfers.record_chunk_sent(to, partial_snapshot, self.features.flow_control);
+            self.follower(peer_slot).on_chunk_sent();
         }
         if chunk_count <= 1 {
             self.follower(peer_slot).on_snapshot_sent(snapshot.last_index);

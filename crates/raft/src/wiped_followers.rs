@@ -11,7 +11,7 @@ use crate::types::{Index, NodeId, Term};
 
 impl<C: Clone> Node<C> {
     /// Sends a MatchCheck if a follower has rejected the last entry that it acknowledged. If that entry is
-    /// compacted, the follower receives a snapshot anyway.
+    /// neither in the log nor retained, the follower receives a snapshot anyway.
     pub(crate) fn maybe_send_match_check(
         &self,
         peer_slot: usize,
@@ -21,7 +21,7 @@ impl<C: Clone> Node<C> {
         let match_index = self.state.progress[peer_slot].match_index;
         if rejected_index == match_index
             && match_index > 0
-            && let Some(match_term) = self.state.log.term_at(match_index)
+            && let Some(match_term) = self.log_after(match_index).term_at(match_index)
         {
             self.send_extension(
                 self.state.voters[peer_slot],

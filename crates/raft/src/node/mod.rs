@@ -16,8 +16,8 @@ use crate::catch_up::SnapshotTransfers;
 use crate::disk::DiskState;
 use crate::effects::{Effects, Reason, Record, Suffix, Timer};
 use crate::features::{
-    ChunkBackoff, Features, LastContact, LeadershipTransfer, LearnerCatchUpRound, LeaseRound,
-    OwedAcknowledgement, ReadIndexState, RequiredLog, Time,
+    CatchUpRound, Features, LastContact, LeadershipTransfer, LeaseRound, OwedAcknowledgement, ReadIndexState,
+    RequiredLog, SlowQuorum, Time,
 };
 use crate::log::Log;
 use crate::members::{ConfigHistory, Members};
@@ -25,7 +25,7 @@ use crate::message::{Body, Extension, Message};
 #[cfg(debug_assertions)]
 use crate::node::invariants::InvariantChecker;
 use crate::progress::{Progress, SendWindow};
-use crate::resend_timer::ResendTimer;
+use crate::resends::Link;
 use crate::rules::{FeatureRules, Rules, View};
 use crate::state::State;
 use crate::types::{Config, HardState, Index, NodeId, Role, Snapshot, Stored, Term};
@@ -45,7 +45,7 @@ pub struct Node<C> {
     pub(crate) own_member_slot: usize,
     pub(crate) send_window: SendWindow,
     /// With flow control, one for each node of `State::voters`. Valid only on a leader.
-    pub(crate) resend_timers: Vec<ResendTimer>,
+    pub(crate) links: Vec<Link>,
     pub(crate) snapshot_every: u64,
     pub(crate) features: Features,
     /// The latest clock reading from the driver.
@@ -55,12 +55,13 @@ pub struct Node<C> {
     /// The nodes that have granted a pre-vote for the next term, starting with this node itself.
     pub(crate) granted_pre_votes: Vec<NodeId>,
     pub(crate) transfer: Option<LeadershipTransfer>,
-    pub(crate) learner_catch_up_round: Option<LearnerCatchUpRound>,
+    /// Leader only: one for each learner whose promotion was refused.
+    pub(crate) catch_up_rounds: Vec<CatchUpRound>,
     pub(crate) owed_acknowledgement: Option<OwedAcknowledgement>,
     pub(crate) reads: ReadIndexState,
     pub(crate) lease_rounds: Vec<LeaseRound>,
     pub(crate) snapshot_transfers: SnapshotTransfers,
-    pub(crate) chunk_backoff: Option<ChunkBackoff>,
+    pub(crate) slow_quorum: SlowQuorum,
     /// Leader only: the entries just before its log that a follower still needs.
     pub(crate) retained_log: Option<Log<C>>,
     /// With flow control, the last index that a requested snapshot covers. No entry up to it is kept for a silent follower.
@@ -154,7 +155,7 @@ impl<C: Clone> Node<C> {
             disk: DiskState::new(hard_state, last_index),
             own_member_slot,
             send_window: SendWindow::new(entries_per_append, &features),
-            resend_timers: Vec::new(),
+            links: Vec::new(),
             snapshot_every,
             features,
             now,
@@ -162,12 +163,12 @@ impl<C: Clone> Node<C> {
             required_log: RequiredLog::default(),
             granted_pre_votes: Vec::new(),
             transfer: None,
-            learner_catch_up_round: None,
+            catch_up_rounds: Vec::new(),
             owed_acknowledgement: None,
             reads: ReadIndexState::default(),
             lease_rounds: Vec::new(),
             snapshot_transfers: SnapshotTransfers::default(),
-            chunk_backoff: None,
+            slow_quorum: SlowQuorum::default(),
             retained_log: None,
             released_index: 0,
             config_history: ConfigHistory::default(),
@@ -217,20 +218,22 @@ impl<C: Clone> Node<C> {
                 out.set_timer(Timer::Election, Reason::HeardLeader);
             }
             // Learners, removed nodes and nodes that lack required entries do not start elections.
-            Role::Follower | Role::Candidate if !self.may_campaign(false) => {
-                // Its vote may be needed, even that of a learner, which may have been promoted without knowing it.
-                if self.features.habits.sticky_leader || !self.has_required_log() {
+            Role::Follower | Role::Candidate if !self.may_campaign(false) || self.awaits_slow_entries() => {
+                // Clients must not be sent to a silent leader. And this node's vote may be needed, even that of a learner,
+                // which may have been promoted without knowing it.
+                if self.feature_rules.forgets_silent_leader {
                     self.state.leader = None;
-                }
-                // Without a clock, only this timer shows that the leader is silent and that pre-votes may be granted.
-                if !self.features.pre_vote && !self.features.check_quorum {
-                    self.last_contact.leader_contact_time = None;
                 }
                 out.set_timer(Timer::Election, Reason::Started);
             }
             // Check that the election can be won before incrementing the term (thesis §9.6).
             Role::Follower | Role::Candidate if self.features.pre_vote => self.start_pre_vote(out),
-            Role::Follower | Role::Candidate => self.campaign(false, out),
+            Role::Follower | Role::Candidate => {
+                if self.is_lagging_follower() {
+                    self.wait_longer_next_time();
+                }
+                self.campaign(false, out);
+            }
             Role::Leader => {}
         }
         self.end_step();
@@ -278,7 +281,7 @@ impl<C: Clone> Node<C> {
             && message.body.is_reply_to_leader()
             && let Some(sender_slot) = sender_slot
         {
-            self.record_reply(sender_slot);
+            self.last_contact.record(sender_slot, self.now);
         }
         match (self.state.role, message.body) {
             (_, Body::Extension(extension)) => self.receive_extension(from, &message, extension, out),
@@ -308,13 +311,6 @@ impl<C: Clone> Node<C> {
         }
         self.maybe_compact(out);
         self.end_step();
-    }
-
-    #[inline]
-    fn record_reply(&mut self, sender_slot: usize) {
-        if self.last_contact.record(sender_slot, self.now) > self.features.election_timeout_min {
-            self.follower(sender_slot).on_return();
-        }
     }
 
     /// Returns true if the node handles this message although the sender is not in its configuration.
@@ -429,7 +425,7 @@ impl<C: Clone> Node<C> {
             self.reject_pending_reads(leader, out);
             self.snapshot_transfers.clear_receivers();
             self.retained_log = None;
-            self.learner_catch_up_round = None;
+            self.catch_up_rounds.clear();
         }
         // The vote is cleared only in a newer term. Otherwise the node could vote twice (§5.2).
         self.state.voted_for = (self.rules.remembered_vote)(&self.state, term);

@@ -29,8 +29,8 @@ pub struct FeatureRules<C> {
     /// With flow control: whether a heartbeat repeats the unacknowledged entries.
     #[doc(hidden)]
     pub heartbeat_repeats_entries: bool,
-    /// With flow control: returns true if a chunk is sent again, given for how long the follower has replied
-    /// without acknowledging it, and the current timeout in the same unit.
+    /// With flow control: returns true if a chunk is sent again, given the number of heartbeat intervals in which the
+    /// follower has replied without acknowledging it, and the current limit.
     #[doc(hidden)]
     pub resends_chunk: fn(u32, u32) -> bool,
     /// With flow control: returns true if a leader keeps entries for a follower, given whether that is catching up from
@@ -55,12 +55,18 @@ pub struct FeatureRules<C> {
     /// Whether a leader ignores the rejection of an index that its log does not have.
     #[doc(hidden)]
     pub ignores_rejections_beyond_log: bool,
-    /// With flow control: whether rejections cause a resend only once the entries in flight are overdue.
+    /// With flow control: whether a leader stops resending at every rejection once heartbeats may be overtaking its entries.
     #[doc(hidden)]
     pub waits_for_entries_in_flight: bool,
     /// With flow control: whether a node that knows of a committed entry requires its term, and not only its index.
     #[doc(hidden)]
     pub requires_committed_term: bool,
+    /// Whether a learner that has finished a catch-up round is refused if it has fallen far behind since.
+    #[doc(hidden)]
+    pub limits_learner_lag: bool,
+    /// Whether a node that starts no election still forgets its leader when its election timer fires.
+    #[doc(hidden)]
+    pub forgets_silent_leader: bool,
 }
 
 impl<C> FeatureRules<C> {
@@ -84,6 +90,8 @@ impl<C> FeatureRules<C> {
         ignores_rejections_beyond_log: true,
         waits_for_entries_in_flight: true,
         requires_committed_term: true,
+        limits_learner_lag: true,
+        forgets_silent_leader: true,
     };
 }
 

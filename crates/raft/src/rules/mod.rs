@@ -148,7 +148,7 @@ pub struct Rules<C> {
     /// Returns true if a leader may start a membership change.
     pub may_change: fn(&State<C>) -> bool,
     /// Returns true if a learner with this progress may be promoted. The second argument is the commit
-    /// index, or the target of a catch-up round that the learner finished in time (thesis §4.2.1).
+    /// index, or the target of its catch-up round (thesis §4.2.1).
     pub has_caught_up: fn(&Progress, Index) -> bool,
     /// Returns the voter sets that each need a quorum. The second is empty unless the configuration is joint.
     pub electorates: fn(&Members) -> [NodeSet; 2],

@@ -162,7 +162,6 @@ impl Builder {
 
     /// The size of the log from which a leader refuses proposals as [overloaded](crate::service::Error::Overloaded),
     /// and a follower waits for its snapshot. A snapshot starts at half this size. A member's default is 128 MiB.
-    /// Keep it several times larger than a message, or a follower that is behind may never catch up.
     pub fn max_log_bytes(self, max_bytes: u64) -> Self {
         Self { max_log_bytes: max_bytes, ..self }
     }

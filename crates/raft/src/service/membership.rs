@@ -110,7 +110,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         if self.pending_change.is_some() || self.driver.membership_changes.iter().any(is_unconfirmed) {
             return Err(Error::Busy);
         }
-        Ok(self.node.check_change(members.voters, members.learners)?)
+        Ok(self.node.check_change(members.voters, members.learners, &self.driver)?)
     }
 
     fn start_change(&mut self, members: Members, request: RequestId) -> Result<(), Error> {

@@ -12,7 +12,7 @@ use crate::types::{Index, NodeId, Term};
 #[derive(Clone, Copy)]
 #[non_exhaustive]
 pub struct ServiceRules {
-    /// The rules of flow control. The other fields of this table are ignored.
+    /// The rules of flow control and of learners. The other fields of this table are ignored.
     pub flow_control: FeatureRules<()>,
     /// Whether a leader refuses proposals while it sends a snapshot.
     pub waits_for_transfers: bool,
@@ -82,6 +82,8 @@ impl ServiceRules {
             waits_for_entries_in_flight: flow_control.waits_for_entries_in_flight,
             ignores_rejections_beyond_log: flow_control.ignores_rejections_beyond_log,
             requires_committed_term: flow_control.requires_committed_term,
+            limits_learner_lag: flow_control.limits_learner_lag,
+            forgets_silent_leader: flow_control.forgets_silent_leader,
             may_vote_for: self.may_vote_for,
             checks_own_log: self.checks_own_log,
             ..FeatureRules::THESIS

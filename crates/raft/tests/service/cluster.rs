@@ -11,6 +11,7 @@ use whitewater_raft::service::{
 };
 
 use crate::fuse::{fallible_call, infallible_call, survive};
+use crate::overtaking::data_bytes;
 
 pub(crate) const HEARTBEAT: Duration = Duration::from_millis(100);
 
@@ -137,12 +138,14 @@ impl SnapshotFiles for Disk {
 
 pub(crate) type Node = Raft<Bytes, Disk>;
 
-/// Links that keep their order. Both times are multiples of half a heartbeat.
+/// Links that keep their order. All times are multiples of half a heartbeat.
 #[derive(Default)]
 pub(crate) struct Links {
     pub(crate) latency: Duration,
     /// For how long a snapshot chunk occupies its link.
     pub(crate) chunk_time: Duration,
+    /// For how long a message with commands occupies the link to a node.
+    pub(crate) commands_time: BTreeMap<u8, Duration>,
     queues: BTreeMap<(NodeId, NodeId), VecDeque<InFlight>>,
 }
 
@@ -158,6 +161,8 @@ impl Links {
             Body::InstallSnapshot(_) | Body::Extension(Extension::Piece { .. })
         ) {
             arrival += self.chunk_time;
+        } else if data_bytes(&envelope) > 0 {
+            arrival += self.commands_time.get(&envelope.to().0).copied().unwrap_or_default();
         }
         queue.push_back((arrival, envelope));
     }
@@ -360,7 +365,7 @@ impl Cluster {
         T::default()
     }
 
-    fn settle(&mut self) {
+    pub(crate) fn settle(&mut self) {
         let ids = Vec::from_iter(self.nodes.keys().copied());
         while let Some((id, output)) =
             ids.iter().find_map(|id| Some((*id, self.step(*id, |node, _| node.poll())?)))

@@ -82,6 +82,23 @@ fn follower_with_a_full_log_waits_for_its_snapshot_without_an_election() {
 }
 
 #[test]
+fn follower_catches_up_although_one_message_fills_its_log() {
+    let mut cluster = Cluster::new(|builder| builder.max_log_bytes(3_000).max_retained_bytes(1 << 20));
+    cluster.cut(2, &[0, 1]);
+    for _ in 0..640 {
+        cluster.call(0, |node, now| node.propose(now, COMMAND.to_vec())).unwrap();
+    }
+    cluster.heal();
+    // Each of the ten messages starts a snapshot, during which the follower drops the next.
+    for _ in 0..30 {
+        cluster.slow_nodes.insert(2);
+        cluster.run_for(HEARTBEAT);
+        cluster.release_tasks();
+    }
+    assert_eq!(cluster.node(2).state_machine().0.len(), 640 * COMMAND.len());
+}
+
+#[test]
 fn proposals_before_one_poll_share_messages_up_to_the_limit() {
     let mut cluster = Cluster::new(|builder| builder.entries_per_message(20));
     cluster.write(0, b"a").unwrap();

@@ -86,6 +86,36 @@ fn quorum_gets_its_snapshot_however_slow_a_chunk_is() {
 }
 
 #[test]
+fn quorum_gets_its_entries_however_slow_a_message_is() {
+    let settings: [fn(Builder) -> Builder; 2] =
+        [|builder| builder.max_message_bytes(200), |builder| builder.max_message_bytes(200).pre_vote(false)];
+    for (position, configure) in settings.into_iter().enumerate() {
+        for (down, message_ms) in
+            [1..2, 3..5].into_iter().flat_map(|down| [1_500, 2_200, 9_000].map(|ms| (down.clone(), ms)))
+        {
+            let mut cluster = Cluster::new(configure);
+            if down.start == 3 {
+                for id in down.clone() {
+                    cluster.start(id, Disk::default());
+                }
+                cluster.change(0, &[0, 1, 2], &[3, 4]).unwrap();
+                cluster.change(0, &[0, 1, 2, 3, 4], &[]).unwrap();
+            }
+            for id in down.clone() {
+                cluster.stop(id);
+            }
+            cluster.links.commands_time.insert(2, Duration::from_millis(message_ms));
+            for _ in 0..8 {
+                cluster.call(0, |node, now| node.propose(now, vec![1; 150])).unwrap();
+            }
+            let has_applied_all =
+                cluster.run_until(400, |cluster| cluster.node(2).state_machine().0.len() == 8 * 150);
+            assert!(has_applied_all, "settings {position}, {down:?} down, {message_ms} ms");
+        }
+    }
+}
+
+#[test]
 fn partial_snapshot_is_deleted_once_the_log_has_overtaken_it() {
     let mut cluster = Cluster::new(|builder| builder.snapshot_chunk_bytes(100));
     leave_behind(&mut cluster, 1_000, &[0]);

@@ -91,6 +91,7 @@ fn status_and_events_show_progress_and_unreachable_peers() {
         n2: n1 is the leader in term 1
         n2: the configuration is now voters {n1, n2, n3}, learners {n4}
         n1: n2 is reachable again
+        n4: has no leader; the last one was n1
         n2: has no leader; the last one was n1
         n2: started an election in term 2
         n2: n2 is the leader in term 2

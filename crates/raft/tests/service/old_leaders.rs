@@ -7,7 +7,7 @@ use whitewater_raft::service::{Builder, Error, Event, NodeId, Raft};
 use crate::cluster::{Cluster, Disk, HEARTBEAT, ids};
 
 /// Three voters and the learner 3.
-fn with_learner(configure: fn(Builder) -> Builder) -> Cluster {
+pub(crate) fn with_learner(configure: fn(Builder) -> Builder) -> Cluster {
     let mut cluster = Cluster::new(configure);
     cluster.start(3, Disk::default());
     cluster.change(0, &[0, 1, 2], &[3]).unwrap();

@@ -5,9 +5,8 @@ use crate::model::{Effect, Fault, faults_of};
 use crate::run::Run;
 use whitewater_check::observe::Role;
 use whitewater_check::property::Property;
-use whitewater_check::types::NodeId;
 use whitewater_scenario::draws::Chance;
-use whitewater_scenario::internal::{capacity_of, restart_options_mut};
+use whitewater_scenario::internal::restart_options_mut;
 use whitewater_scenario::plan::{Action, Interference};
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, keeps_useless_leader};
 use whitewater_sim::trace::RecordKind;
@@ -101,19 +100,6 @@ fn is_true_stall(run: &Run, kind: &str, text: &str) -> bool {
     has_option("sticky_leader") && keeps_useless_leader(text)
         || has_option("tick_timer") && has_standing_drift && is_winner_idle
         || has_option("max_log_bytes") && kind.contains("log is compacted during each snapshot")
-        || kind.contains("leader sends too little") && has_log_smaller_than_a_message(run, text)
-}
-
-/// Such a follower of the service drops every message that follows an accepted one; see crates/raft/OPERATIONS.md.
-fn has_log_smaller_than_a_message(run: &Run, text: &str) -> bool {
-    let Some(capacity) = capacity_of(&run.annotated_plan) else { return false };
-    run.plan.system.name == "whitewater-service"
-        && (0..run.plan.nodes).any(|node| {
-            let options = &run.plan.system.for_node(NodeId(node)).options;
-            let message_bytes = capacity.command_size * options.get("entries_per_append").unwrap_or(&64);
-            let is_behind = text.contains(&format!(" sent {} ", NodeId(node)));
-            is_behind && options.get("max_log_bytes").is_some_and(|max_bytes| *max_bytes < message_bytes)
-        })
 }
 
 /// Compares the last indexes at the changes of role during the recovery check.

@@ -64,7 +64,7 @@ fn has_sent_snapshot(leader: &TestServer) -> bool {
 }
 
 #[test]
-fn entries_are_resent_only_after_a_rejection_once_they_are_overdue() {
+fn entries_are_resent_at_once_after_a_rejection_and_never_after_silence() {
     let mut n1 = start_leader(3, |features| {
         (features.flow_control, features.max_bytes_in_flight) = (true, 5 * ENTRY_BYTES)
     });
@@ -72,8 +72,6 @@ fn entries_are_resent_only_after_a_rejection_once_they_are_overdue() {
     (0..40).for_each(|_| assert!(n1.propose("x").is_ok()));
     n1.heartbeat_timeout();
     assert_eq!(append_entry_counts(&n1.sent_messages(), "n2"), [0]);
-    n1.receive(2, append_rejected(1, 6, 2, None));
-    assert_eq!(append_entry_counts(&n1.sent_messages(), "n2"), []);
     n1.node.set_clock(10 * MAX_ELECTION_TIMEOUT);
     n1.heartbeat_timeout();
     assert_eq!(append_entry_counts(&n1.sent_messages(), "n2"), [0]);
@@ -82,8 +80,22 @@ fn entries_are_resent_only_after_a_rejection_once_they_are_overdue() {
 }
 
 #[test]
+fn entries_that_overtook_others_are_resent_once_for_each_acknowledgement() {
+    let mut n1 = start_leader(3, |features| features.flow_control = true);
+    n1.receive(2, append_accepted(1, 1));
+    for _ in 0..5 {
+        n1.propose("x").unwrap();
+    }
+    n1.receive(2, append_accepted(1, 2));
+    for expected in [&[4][..], &[]] {
+        n1.receive(2, append_rejected(1, 2, 2, None));
+        assert_eq!(append_entry_counts(&n1.sent_messages(), "n2"), expected);
+    }
+}
+
+#[test]
 fn a_snapshot_is_resent_with_backoff_and_only_to_a_follower_that_replies() {
-    for (replies, expected) in [(true, &[6, 18, 42, 66][..]), (false, &[])] {
+    for (replies, expected) in [(true, &[3, 6, 12, 24, 48][..]), (false, &[])] {
         let mut n1 = leader_that_sends_a_snapshot();
         let resends = Vec::from_iter((1..=70).filter(|heartbeat| {
             n1.node.set_clock(MAX_ELECTION_TIMEOUT + 50 * heartbeat);
