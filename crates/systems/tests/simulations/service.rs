@@ -95,6 +95,8 @@ fn campaigns_find_bugs_that_need_silence_overtaking_or_a_stopped_clock() {
         ("slow-return", "resends-overtaken-entries", "were repeats"),
         ("slow-return", "campaigns-with-old-tail", "a new leader was elected"),
         ("all-options", "queues-reads-without-limit", "above the limit"),
+        ("late-promotions", "promotes-lagging-learner", "entries behind"),
+        ("late-promotions", "follows-dead-leader", "has not heard from it"),
         ("all-options", "believes-old-join-request", "has lost its state"),
     ] {
         let scenario = load_scenario(&format!("campaign/{campaign}.json"));

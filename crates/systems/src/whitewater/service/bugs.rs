@@ -53,9 +53,13 @@ pub(super) enum Bug {
     BelievesOldJoinRequest,
     /// A leader that cannot serve reads accepts any number of them.
     QueuesReadsWithoutLimit,
+    /// A learner that has kept up once is promoted, however far a burst has left it behind.
+    PromotesLaggingLearner,
+    /// A learner reports its last leader forever.
+    FollowsDeadLeader,
 }
 
-const BUGS: [(&str, Bug); 24] = [
+const BUGS: [(&str, Bug); 26] = [
     ("refuses-writes-during-transfer", Bug::RefusesWritesDuringTransfer),
     ("heartbeats-repeat-chunks", Bug::HeartbeatsRepeatChunks),
     ("heartbeats-repeat-entries", Bug::HeartbeatsRepeatEntries),
@@ -80,6 +84,8 @@ const BUGS: [(&str, Bug); 24] = [
     ("done-without-quorum", Bug::DoneWithoutQuorum),
     ("believes-old-join-request", Bug::BelievesOldJoinRequest),
     ("queues-reads-without-limit", Bug::QueuesReadsWithoutLimit),
+    ("promotes-lagging-learner", Bug::PromotesLaggingLearner),
+    ("follows-dead-leader", Bug::FollowsDeadLeader),
 ];
 
 impl Bug {
@@ -117,6 +123,8 @@ impl Bug {
             Self::DoneWithoutQuorum => rules.confirms_unchanged_members = false,
             Self::BelievesOldJoinRequest => rules.ignores_old_join_requests = false,
             Self::QueuesReadsWithoutLimit => rules.max_pending_reads = usize::MAX,
+            Self::PromotesLaggingLearner => rules.flow_control.limits_learner_lag = false,
+            Self::FollowsDeadLeader => rules.flow_control.forgets_silent_leader = false,
             Self::ConfusesSessions
             | Self::BootstrapsEmptyDisk
             | Self::SkipsSnapshotFileSync

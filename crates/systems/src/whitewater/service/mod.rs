@@ -6,6 +6,7 @@ mod calls;
 mod event_checks;
 mod forced_recovery;
 mod machine;
+mod member_checks;
 mod old_cluster;
 mod replay;
 mod server;

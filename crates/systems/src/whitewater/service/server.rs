@@ -7,6 +7,7 @@ use crate::whitewater::service::event_checks::EventChecks;
 use crate::whitewater::service::forced_recovery::Survivor;
 use crate::whitewater::service::machine::{MAX_COMMAND_BYTES, RecordingStateMachine};
 use crate::whitewater::service::max_pending_reads;
+use crate::whitewater::service::member_checks::MemberChecks;
 use crate::whitewater::service::old_cluster::OldLeader;
 use crate::whitewater::service::replay::Replay;
 use crate::whitewater::service::storage::{AppendFault, RecordingStorage, to_sim_entry};
@@ -91,6 +92,7 @@ pub(crate) struct Server {
     batch_started_at: Option<Duration>,
     pending_reads: BTreeSet<RequestId>,
     event_checks: EventChecks,
+    member_checks: MemberChecks,
     /// The deadline for which the interval timer is set.
     timer_deadline: Option<Duration>,
 }
@@ -107,10 +109,15 @@ impl Replica for Server {
                 if let Some(old_leader) = &self.old_leader {
                     old_leader.contact(&mut self.raft, now);
                 }
-                self.raft.tick(now)
+                self.raft.tick(now).inspect(|()| {
+                    if let Some(leader) = self.raft.leader().filter(|leader| *leader != self.raft.id()) {
+                        self.member_checks.check_leader(leader, now);
+                    }
+                })
             }
             Event::Message { message: ServiceMessage(Some(envelope), state_id, sender), .. } => {
                 self.event_checks.on_receive(envelope, sender.empty_at);
+                self.member_checks.on_receive(envelope, now);
                 self.replay.received_state = *state_id;
                 if let Some(survivor) = &mut self.survivor {
                     survivor.receive(envelope.clone());
@@ -164,12 +171,23 @@ impl Replica for Server {
         } else {
             Membership { learners: current_members.learners | new_voter_mask, outgoing: 0, ..current_members }
         };
+        let commit_index = self.raft.node().commit_index();
         match self.raft.change_members(
             node_clock(effects),
             to_node_set(next_members.voters).iter(),
             to_node_set(next_members.learners).iter(),
         ) {
             Ok(request_id) => {
+                // A retry joins the pending change, which was judged when it was accepted.
+                let is_retry = self
+                    .pending_requests
+                    .values()
+                    .any(|request| matches!(request, PendingRequest::MembershipChange(_)));
+                for learner in
+                    to_node_set(next_members.voters & current_members.learners).iter().filter(|_| !is_retry)
+                {
+                    self.member_checks.check_promotion(learner, commit_index);
+                }
                 _ = self.pending_requests.insert(
                     request_id,
                     PendingRequest::MembershipChange((new_voter_mask == 0).then_some(target)),
@@ -204,7 +222,9 @@ impl Server {
         start_state: &StartState<'_>,
         effects: &mut Effects<'_, Self>,
     ) -> Self {
+        let max_election_timeout = Duration::from_nanos(start_state.election_timeout.1);
         let mut server = Self {
+            member_checks: MemberChecks::new(max_election_timeout, options.entries_per_append as u64),
             raft,
             replay,
             options,
