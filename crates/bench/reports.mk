@@ -1,7 +1,7 @@
 # The targets that write the files in reports/. The Makefile includes this file, so paths start at the repository's root.
 FIGURE_8 := scenarios/paper/figure-8.json --bug commits-older-term
 
-.PHONY: zoo mutants released-bugs samples availability paper bench bench-baseline bench-commands bench-machines bench-stores bench-service bench-capacity bench-deployments bench-file-systems
+.PHONY: zoo mutants released-bugs samples availability paper bench bench-baseline bench-grid bench-commands bench-machines bench-stores bench-service bench-capacity bench-deployments bench-file-systems
 
 ##@ Reports
 zoo: ## detect and shrink every planted bug, and write the report
@@ -36,6 +36,10 @@ bench-baseline: ## compare the node with four libraries while mild faults last, 
 	cargo build --release --package whitewater-cli --features raft-rs,openraft
 	python3 crates/bench/benches/baseline.py $(TARGET)/release/whitewater >$(TARGET)/baseline.md
 	mv $(TARGET)/baseline.md reports/baseline.md
+bench-grid: ## compare the node with earlier ones on a grid of links and loads, and write the report; needs OLDER='COMMIT=PATH...'
+	cargo build --release --package whitewater-cli
+	python3 crates/bench/benches/node_grid.py $(TARGET)/release/whitewater $(OLDER) >$(TARGET)/node-grid.md
+	mv $(TARGET)/node-grid.md reports/node-grid.md
 bench-commands: ## measure shrinking and external programs, and write the report; needs Python, Go, Java and cc
 	cargo build --profile dist --package whitewater-cli
 	python3 crates/bench/benches/commands.py $(TARGET)/dist/whitewater --report reports/shrinking.md

@@ -8,6 +8,7 @@ The command needs the features `raft-rs` and `openraft`. The Go adapters need Go
 from __future__ import annotations
 
 import json
+import re
 import statistics
 import subprocess
 import sys
@@ -19,6 +20,15 @@ ROOT = Path(__file__).resolve().parents[3]
 SEEDS = 100
 # Known bugs of the libraries break these invariants in most runs, without changing what is measured.
 WAIVERS = ["--waive=monotonicity", "--waive=fresh_reads"]
+
+# Why the node is more than 1.5 times worse than the better of the Go libraries, by scenario.
+REASONS = {
+    "bare-quorum": "With CheckQuorum, the follower ignores candidates for a min election timeout of its slow clock, as in etcd. hashicorp/raft makes an exception for the node that it knows as its leader.",
+    "large-writes": "hashicorp/raft commits far fewer of the writes.",
+    "limited-link": "While a message is in flight, the node holds back fewer than four entries until its reply or the next heartbeat. etcd sends each at once, and so twice as many messages in `calm-three`.",
+    "regions-jitter": "The node resends the entries that overtook others. hashicorp/raft has at most two calls in flight, so it sends less, and most writes take longer.",
+    "slow-disk": "`Node` syncs each entry by itself, as etcd's adapter does. The service API shares one fsync among the proposals before a poll.",
+}
 
 Medians = dict[tuple[str, str], str]
 
@@ -77,10 +87,18 @@ def measure(whitewater: Path, folder: Path, options: list[str], scenarios: list[
     return medians
 
 
+def is_far_behind(measure_name: str, cells: list[str]) -> bool:
+    """Returns true if either API, in the first two cells, is over 1.5 times worse than one of the next two."""
+    values = [float(re.sub(r"[^0-9.]", "", cell)) for cell in cells[:4]]
+    if measure_name == "throughput":
+        return max(values[2:]) > 1.5 * min(values[:2])
+    return max(values[:2]) > 1.5 * min(values[2:])
+
+
 def main() -> None:
     whitewater = Path(sys.argv[1]).resolve()
     baseline = json.loads((ROOT / ".ci/baseline/whitewater-baseline.json").read_text(encoding="utf-8"))
-    scenarios = list(baseline["systems"]["whitewater"]["scenarios"])
+    scenarios = [name for name in baseline["systems"]["whitewater"]["scenarios"] if name.startswith("suite/")]
     with tempfile.TemporaryDirectory() as name:
         systems = build_systems(whitewater, Path(name))
         columns = [measure(whitewater, Path(name), options, scenarios) for options in systems.values()]
@@ -95,10 +113,16 @@ because [known findings](found.md) break them. A dash means that the adapter lac
 
 | scenario | measure | {" | ".join(systems)} |
 |---|---|{"--:|" * len(systems)}""")
+    far_behind: dict[str, list[str]] = {}
     for row in columns[0]:
         cells = [column.get(row, "-") for column in columns]
         if not set(cells) <= {"0", "-"}:
             print(f"| {row[0]} | {row[1].replace('_', ' ')} | {' | '.join(cells)} |")
+        if "-" not in cells[:4] and is_far_behind(row[1], cells):
+            far_behind.setdefault(row[0], []).append(row[1].replace("_", " "))
+    print("\n## Where the node is more than 1.5 times worse than etcd's raft or hashicorp/raft\n\n| scenario | measures | why |\n|---|---|---|")
+    for scenario, names in far_behind.items():
+        print(f"| {scenario} | {', '.join(names)} | {REASONS.get(scenario, '**unexplained**')} |")
 
 
 if __name__ == "__main__":
