@@ -16,10 +16,8 @@ use crate::members::NodeSet;
 use crate::message::{Body, Message};
 use crate::node::Node;
 use crate::progress::Mode;
+use crate::resends::MIN_CHUNK_WAIT;
 use crate::types::{Index, NodeId, Role, Snapshot, Term};
-
-/// The replies to heartbeats do not say whether those were sent before or after a chunk, so the first few prove no loss.
-const MIN_CHUNK_WAIT: u32 = 3;
 
 impl<C> Node<C> {
     /// The part of the log to read for the entries after `index`.

@@ -4,7 +4,7 @@
 use crate::effects::Effects;
 use crate::node::Node;
 use crate::progress::{Mode, Progress};
-use crate::resends::Link;
+use crate::resends::{Link, MIN_CHUNK_WAIT};
 use crate::rules::FeatureRules;
 use crate::types::Index;
 
@@ -125,7 +125,7 @@ impl<C> FollowerView<'_, C> {
 
     pub(crate) fn on_chunk_acknowledged(&mut self) {
         if let Some(link) = &mut self.link {
-            link.chunks.on_progress();
+            link.chunks.on_progress(MIN_CHUNK_WAIT);
         }
     }
 
@@ -141,14 +141,12 @@ impl<C> FollowerView<'_, C> {
         let has_advanced = self.change(|progress| progress.accept(match_index));
         let Some(link) = &mut self.link else { return has_advanced };
         if has_advanced {
-            link.has_advanced = true;
-            link.has_rewound = false;
-            link.entries.on_progress();
+            link.on_progress();
         }
         if before.mode == Mode::Probe {
             let last_sent = link.last_sent;
             if has_advanced {
-                link.chunks.on_progress();
+                link.chunks.on_progress(MIN_CHUNK_WAIT);
             }
             // The follower has answered a heartbeat that followed the probe, but not the probe. Ending it resends its entries.
             if match_index == before.prev_log_index() && last_sent > self.progress.match_index {
@@ -190,6 +188,7 @@ impl<C> FollowerView<'_, C> {
             return probe_if(is_current && self.try_resend(out));
         }
         if link.entries.is_link_slow() {
+            link.has_dropped_entries = true;
             return probe_if(is_current && self.try_resend(out));
         }
         link.entries.on_resend();
@@ -214,6 +213,7 @@ impl<C> FollowerView<'_, C> {
                 <= self.window_bytes / TINY_FLIGHTS_PER_WINDOW
             || !self.rules.waits_for_entries_in_flight;
         if is_due {
+            link.has_dropped_entries = false;
             link.entries.on_resend();
         }
         is_due

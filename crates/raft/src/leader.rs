@@ -8,6 +8,7 @@ use crate::message::{Body, Message, Verdict};
 use crate::node::Node;
 use crate::progress::Mode;
 use crate::quorum;
+use crate::resends::Link;
 use crate::types::{Entry, Index, Role};
 
 impl<C: Clone> Node<C> {
@@ -118,12 +119,11 @@ impl<C: Clone> Node<C> {
     #[inline(always)]
     pub(crate) fn sendable_entries(&self, peer_slot: usize, out: &impl Effects<C>) -> usize {
         let progress = &self.state.progress[peer_slot];
-        if self.links.get(peer_slot).is_some_and(|link| link.entries.is_link_slow())
-            && progress.entries_in_flight() > 0
-        {
-            return 0;
+        let max_entries = self.send_window.sendable_entries(progress, out);
+        match self.links.get(peer_slot).and_then(Link::max_earlier_messages) {
+            Some(count) if progress.entries_in_flight() > u64::from(count) * max_entries as u64 => 0,
+            Some(_) | None => max_entries,
         }
-        self.send_window.sendable_entries(progress, out)
     }
 
     /// Sends at most `max_entries` entries from nextIndex on. Sends the snapshot if the log no longer has the entry before
@@ -255,6 +255,10 @@ impl<C: Clone> Node<C> {
         // because an immediate retry would be rejected again.
         if self.follower(peer_slot).probe_from(backtrack.next_index) {
             self.send_batch(peer_slot, out);
+            // Earlier copies have not helped. The original may arrive before the next heartbeat can show that it is only slow.
+            if self.links.get(peer_slot).is_some_and(|link| link.entries.backoff() > 0) {
+                self.send_entries(peer_slot, 0, out);
+            }
         }
     }
 

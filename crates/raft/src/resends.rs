@@ -1,15 +1,19 @@
 //! With flow control, decides when data that a follower lacks is sent again.
 //!
 //! The rule: data is resent as soon as the reply to a later message shows that the follower lacks it. On an ordered link that
-//! proves a loss, so a loss costs at most a heartbeat interval and a round trip. Silence never causes a resend.
+//! proves a loss, so lost entries cost a round trip and at most two heartbeat intervals, and a lost chunk [`MIN_CHUNK_WAIT`].
+//! Silence never causes a resend.
 //!
 //! On a slow link, heartbeats may overtake the data, and a copy after each of them would flood the link. So there are two cases
-//! in which the leader lets such replies pass, and has only one message in flight. A loss then takes longer to repair.
+//! in which the leader lets such replies pass, and a loss takes longer to repair.
 //!
 //! - Three copies have not helped. Each further one waits as long as all earlier ones, up to [`MAX_BACKOFF`].
 //! - Data has arrived after the follower reported it missing. The leader then waits twice as long as that data took, plus
-//!   [`MIN_PATIENCE`]. It forgets this after a real loss, or when nothing has been missing for four such waits, or
+//!   [`MIN_PATIENCE`]. It forgets this when a copy arrives at once, or when nothing has been missing for four such waits, or
 //!   for [`MAX_QUIET`].
+//!
+//! Data may overtake data on such a link too, and a follower drops all that does. So the leader starts with one message in
+//! flight, adds others slowly, and starts over when the follower drops any.
 //!
 //! The rule is also slow on a saturated link that reorders messages, each of which takes less than a heartbeat or two. Such a
 //! link looks like a fast one, and can carry the data many times.
@@ -17,16 +21,24 @@
 //! There is no clock here. A wait counts the heartbeat intervals in which the follower has reported the data missing, so a
 //! pause of either node, or a link that is down, does not lengthen it.
 
+use core::mem;
+
 use crate::types::Index;
 
 /// A link that has long lost all data, but no heartbeats, recovers within this many intervals.
 const MAX_BACKOFF: u32 = 32;
 
-/// The shortest wait on a slow link. It is also for how many intervals a leader keeps to one message after data was overtaken.
+/// The shortest wait on a slow link. It is also for how many intervals a link counts as slow after data was overtaken.
 const MIN_PATIENCE: u32 = 8;
 
 /// A slow link is forgotten after this many intervals without missing data, however slow it was.
 const MAX_QUIET: u32 = 256;
+
+/// The replies to heartbeats do not say whether those were sent before or after a chunk, so the first few prove nothing.
+pub(crate) const MIN_CHUNK_WAIT: u32 = 3;
+
+/// On a slow link, one more message may be in flight after this many acknowledgements. A larger step could waste a whole window.
+const ACKNOWLEDGEMENTS_PER_MESSAGE: u32 = 16;
 
 /// With flow control, what a leader has sent to one follower, and what the replies have shown about the link.
 #[derive(Clone, Copy, Debug, Default, Hash)]
@@ -39,8 +51,34 @@ pub(crate) struct Link {
     pub(crate) has_advanced: bool,
     /// Whether the stream has gone back to matchIndex since that last rose.
     pub(crate) has_rewound: bool,
+    /// Whether the follower has rejected entries that the leader has not resent, because the link is slow.
+    pub(crate) has_dropped_entries: bool,
+    /// The acknowledgements since the link was found slow, or since the follower last dropped entries there.
+    acknowledgements: u32,
     pub(crate) entries: Resends,
     pub(crate) chunks: Resends,
+}
+
+impl Link {
+    /// Records that matchIndex has risen.
+    #[inline]
+    pub(crate) fn on_progress(&mut self) {
+        self.has_advanced = true;
+        self.has_rewound = false;
+        let starts_over = mem::take(&mut self.has_dropped_entries) || self.entries.backoff() > 0;
+        self.acknowledgements = if starts_over { 0 } else { self.acknowledgements.saturating_add(1) };
+        // Jitter lets a heartbeat overtake data too, but only briefly. That may keep a link slow, and not make it so.
+        self.entries.on_progress(if self.entries.is_link_slow() { 0 } else { 2 });
+    }
+
+    /// On a slow link, how many full messages may be in flight when the next one is sent.
+    #[inline]
+    pub(crate) fn max_earlier_messages(&self) -> Option<u32> {
+        if self.entries.backoff() > 0 {
+            return Some(0);
+        }
+        self.entries.is_link_slow().then_some(self.acknowledgements / ACKNOWLEDGEMENTS_PER_MESSAGE)
+    }
 }
 
 /// For how long one follower has lacked its entries or its chunk, and how long that may last.
@@ -52,7 +90,7 @@ pub(crate) struct Resends {
     resent_at: u32,
     is_missing_in_this_interval: bool,
     is_missing_since_resend: bool,
-    /// For how many intervals heartbeats may overtake the data. For entries, it is 0 on an ordered link.
+    /// For how many intervals heartbeats may overtake the data. For entries, it stays 0 on an ordered link.
     patience: u32,
     /// The intervals without missing data since `patience` was set.
     quiet_for: u32,
@@ -88,19 +126,19 @@ impl Resends {
         self.is_missing_since_resend = false;
     }
 
-    /// Records that the follower has acknowledged new data.
+    /// Records that the follower has acknowledged new data. That was overtaken if it was reported missing for `min_wait`.
     #[inline]
-    pub(crate) fn on_progress(&mut self) {
-        // Jitter lets a heartbeat overtake data too, but only briefly. That may keep a link slow, and not make it so.
-        if self.is_missing_since_resend && (self.is_link_slow() || self.missing_for >= 2) {
-            // The earlier copies may really have been lost, so their waits must not multiply the next.
-            let took = self.waited() + self.resent_at.min(MAX_BACKOFF.max(self.patience / 2));
+    pub(crate) fn on_progress(&mut self, min_wait: u32) {
+        if self.is_missing_since_resend && self.waited() >= min_wait {
+            // If the last copy was quick, the earlier ones were lost. Even otherwise they may have been, so they count in part.
+            let earlier = self.resent_at.min(MAX_BACKOFF.max(self.patience / 2));
+            let took = self.waited() + if self.waited() < MIN_CHUNK_WAIT { 0 } else { earlier };
             // One small message must not make the leader impatient with the next large one.
             self.patience =
                 took.saturating_mul(2).saturating_add(MIN_PATIENCE).max(self.patience - self.patience / 4);
             self.quiet_for = 0;
         } else if self.resent_at > 0 {
-            // The copy arrived ahead of the next heartbeat, so the link is fast, and waiting has only delayed the repair.
+            // The copy arrived at once, so the link is fast, and waiting has only delayed the repair.
             self.patience = 0;
         }
         *self = Self { patience: self.patience, quiet_for: self.quiet_for, ..Self::default() };
@@ -117,12 +155,12 @@ impl Resends {
     }
 
     #[inline]
-    fn backoff(&self) -> u32 {
+    pub(crate) fn backoff(&self) -> u32 {
         // A single lost copy is no sign of a slow link.
         if self.resent_at < 2 { 0 } else { self.resent_at.min(MAX_BACKOFF) }
     }
 
-    /// Returns true if heartbeats may be overtaking the data. Then data may overtake data too, and a follower drops all that does.
+    /// Returns true if heartbeats may be overtaking the data.
     #[inline]
     pub(crate) fn is_link_slow(&self) -> bool {
         self.backoff() > 0 || self.patience > 0 && self.quiet_for < MIN_PATIENCE

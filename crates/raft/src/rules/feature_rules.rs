@@ -61,6 +61,9 @@ pub struct FeatureRules<C> {
     /// With flow control: whether a node that knows of a committed entry requires its term, and not only its index.
     #[doc(hidden)]
     pub requires_committed_term: bool,
+    /// With flow control: whether a follower that lacks entries waits longer after each election that it has started in vain.
+    #[doc(hidden)]
+    pub awaits_slow_leader: bool,
     /// Whether a learner that has finished a catch-up round is refused if it has fallen far behind since.
     #[doc(hidden)]
     pub limits_learner_lag: bool,
@@ -90,6 +93,7 @@ impl<C> FeatureRules<C> {
         ignores_rejections_beyond_log: true,
         waits_for_entries_in_flight: true,
         requires_committed_term: true,
+        awaits_slow_leader: true,
         limits_learner_lag: true,
         forgets_silent_leader: true,
     };

@@ -82,6 +82,7 @@ impl ServiceRules {
             waits_for_entries_in_flight: flow_control.waits_for_entries_in_flight,
             ignores_rejections_beyond_log: flow_control.ignores_rejections_beyond_log,
             requires_committed_term: flow_control.requires_committed_term,
+            awaits_slow_leader: flow_control.awaits_slow_leader,
             limits_learner_lag: flow_control.limits_learner_lag,
             forgets_silent_leader: flow_control.forgets_silent_leader,
             may_vote_for: self.may_vote_for,

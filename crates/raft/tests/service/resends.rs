@@ -1,6 +1,6 @@
 //! A loss delays data for a few heartbeats, whatever its size, and whatever the link did before.
 
-use whitewater_raft::service::{Envelope, NodeId};
+use whitewater_raft::service::{Envelope, NodeId, Raft};
 
 use crate::cluster::{Cluster, HEARTBEAT};
 use crate::overtaking::{data_bytes, next_random};
@@ -35,6 +35,10 @@ impl Link {
         while !self.cluster.sent.is_empty() {
             let envelope = self.cluster.sent.remove(0);
             let has_data = envelope.to() == NodeId(2) && data_bytes(&envelope) > 0;
+            // The other links are not cut, so the cluster has delivered their messages.
+            if ![envelope.from(), envelope.to()].contains(&NodeId(2)) {
+                continue;
+            }
             if has_data && self.losses_left > 0 {
                 self.losses_left -= 1;
             } else if has_data && delay > 0 {
@@ -89,4 +93,38 @@ fn copies_back_off_to_a_limit_and_the_next_loss_is_repaired_at_once() {
         link.losses_left = 1;
         assert!(link.write(20_000, 0) <= 2, "after {losses} losses");
     }
+}
+
+#[test]
+fn link_that_was_slow_once_carries_many_messages_again_although_heartbeats_still_overtake_them() {
+    for delay in [1, 2, 3, 5] {
+        let mut link = Link::new();
+        link.write(200, 20);
+        for _ in 0..600 {
+            link.cluster.propose_many(0, 100);
+            link.step(delay);
+        }
+        let status = link.cluster.node(0).status();
+        let lag = status.last_index - status.commit_index;
+        assert!(lag <= 100 * (2 * delay as u64 + 2), "{lag} entries wait with a delay of {delay}");
+    }
+}
+
+#[test]
+fn lost_chunks_do_not_lengthen_the_wait_for_later_ones() {
+    let mut cluster = Cluster::new(|builder| builder.snapshot_chunk_bytes(100));
+    cluster.cut(2, &[0, 1]);
+    cluster.write(0, &[1; 10_000]).unwrap();
+    cluster.run_for_seconds(3);
+    cluster.call(0, Raft::compact).unwrap();
+    cluster.sent.clear();
+    let mut link = Link { cluster, delayed: Vec::new(), losses_left: 0 };
+    // A chunk takes a step, so the heartbeat behind a copy overtakes it. Each period of 20 steps loses one.
+    for step in 0..200 {
+        if step % 20 == 0 {
+            link.losses_left = 1;
+        }
+        link.step(1);
+    }
+    assert_eq!(link.cluster.node(2).state_machine().0.len(), 10_000);
 }

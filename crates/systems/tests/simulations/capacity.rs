@@ -93,8 +93,16 @@ fn heartbeats_overtake_chunks_unless_the_network_is_ordered() {
 }
 
 #[test]
-fn few_large_entries_cross_a_link_about_once() {
-    for (command_size, max_bytes) in [("20KB", "600KB"), ("100KB", "3MB"), ("200KB", "6MB")] {
+fn few_large_entries_cross_a_link_at_most_three_times() {
+    // The heartbeats overtake them. One that takes less than a heartbeat interval is rarely sent twice.
+    for (command_size, max_bytes) in [
+        ("20KB", "600KB"),
+        ("70KB", "4200KB"),
+        ("100KB", "6MB"),
+        ("130KB", "7800KB"),
+        ("160KB", "9600KB"),
+        ("200KB", "12MB"),
+    ] {
         let text = format!(
             r#"{{ version: 1, name: "large", nodes: 3, run_for: "20s", election_timeout: ["1s", "2s"], heartbeat: "50ms",
               capacity: {{ command_size: "{command_size}", link_rate: "1MB/s" }},

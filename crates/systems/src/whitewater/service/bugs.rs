@@ -119,7 +119,11 @@ impl Bug {
             Self::AdmitsUnderLease => rules.admits_under_lease = true,
             Self::HeedsOldRejection => rules.flow_control.ignores_rejections_beyond_log = false,
             Self::ResendsOvertakenEntries => rules.flow_control.waits_for_entries_in_flight = false,
-            Self::CampaignsWithOldTail => rules.flow_control.requires_committed_term = false,
+            Self::CampaignsWithOldTail => {
+                rules.flow_control.requires_committed_term = false;
+                // The backoff alone would end its elections, only later.
+                rules.flow_control.awaits_slow_leader = false;
+            }
             Self::DoneWithoutQuorum => rules.confirms_unchanged_members = false,
             Self::BelievesOldJoinRequest => rules.ignores_old_join_requests = false,
             Self::QueuesReadsWithoutLimit => rules.max_pending_reads = usize::MAX,
