@@ -86,7 +86,7 @@ impl MemberChecks {
         let best_advance = peer.map_or(0, |peer| peer.best_advance);
         assert!(
             lag <= self.entries_per_message.max(2 * best_advance),
-            "{learner} is promoted {lag} entries behind, but has taken at most {best_advance} in an election timeout"
+            "{learner} is promoted {lag} entries behind, but has acknowledged at most {best_advance} entries in an election timeout"
         );
     }
 }
