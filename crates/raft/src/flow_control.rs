@@ -74,7 +74,7 @@ impl<C: Clone> Node<C> {
 
     fn send_entries_or_heartbeat(&mut self, peer_slot: usize, has_advanced: bool, out: &mut impl Effects<C>) {
         let progress = self.state.progress[peer_slot];
-        // Only acknowledgements may send a backlog. Heartbeats would pile it up on a slow link.
+        // A message of the backlog with each heartbeat would pile up on a slow link, and keep the heartbeat from arriving.
         let is_held_back = progress.entries_in_flight() > 0 && self.has_backlog(peer_slot, out);
         if progress.next_index <= self.last_sendable_index() && !is_held_back {
             return self.send_batch(peer_slot, out);
@@ -194,8 +194,8 @@ impl<C: Clone> Node<C> {
 
     /// The lowest index below `up_to` after which a follower needs entries that can be retained.
     fn lowest_needed_index(&self, up_to: Index, out: &impl Effects<C>) -> Option<Index> {
-        let views = &self.state.progress;
-        let followers = self.state.voters.iter().zip(views).filter(|(peer, _)| **peer != self.state.id);
+        let followers =
+            self.state.voters.iter().zip(&self.state.progress).filter(|(peer, _)| **peer != self.state.id);
         let needed_indexes = followers.flat_map(|(peer, progress)| {
             let is_catching_up = self.snapshot_transfers.sent_to(*peer).is_some();
             let is_active = (self.feature_rules.retains_entries)(is_catching_up, self.is_responsive(*peer));
