@@ -13,7 +13,7 @@ use whitewater_scenario::internal::MeasureBound;
 use whitewater_scenario::internal::{CapacityMeasure, MeasureName, format_bytes};
 use whitewater_scenario::measure::Histogram;
 use whitewater_scenario::plan::Bound;
-use whitewater_scenario::text::format_duration;
+use whitewater_scenario::text::{format_duration, nodes_in_mask};
 
 /// The number of samples per max election timeout.
 pub(crate) const SAMPLES_PER_TIMEOUT: usize = 8;
@@ -27,6 +27,8 @@ pub(crate) struct CapacityMonitor {
     behind_since: Vec<Option<Nanos>>,
     /// The ended periods, each with whether the node caught up or was removed first.
     catch_up_times: Vec<(Nanos, NodeId, bool)>,
+    /// Since when a running, connected quorum has had entries to commit, and has committed none.
+    pub stalled_since: Option<Nanos>,
     /// The measures and their bounds, once `run_for` has ended.
     pub results: Vec<ExpectationResult>,
 }
@@ -83,6 +85,17 @@ impl CapacityMonitor {
             (applied_index, leader.map_or(0, |leader| states[leader.slot()].last_index)),
         );
         self.sample_count += 1;
+        // Entries that a leader has inherited may wait for its first write (§5.4.2), so they alone are no stall.
+        let has_work = |node: NodeId| states[node.slot()].last_index > applied_index;
+        let is_stalled = applied_index == earlier_applied_index
+            && match leader {
+                Some(leader) => {
+                    has_work(leader) && !view.lacks_entry_from_own_term(leader, states[leader.slot()].term)
+                }
+                None => nodes_in_mask(running_members).any(has_work),
+            }
+            && view.has_quorum_despite_faults();
+        self.stalled_since = is_stalled.then(|| self.stalled_since.unwrap_or(now));
         let mut behind_nodes = 0;
         for (node, behind_since) in (0..).map(NodeId).zip(&mut self.behind_since) {
             if running_members & node.bit() == 0 {

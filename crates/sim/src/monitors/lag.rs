@@ -31,6 +31,8 @@ pub(crate) struct Suspects {
     /// The follower most recently found stuck, and how many entries it was behind the commit index.
     pub follower: Option<(NodeId, Index)>,
     pub reader: Option<SuspectReader>,
+    /// With `capacity`, since when a running quorum has committed none of its entries.
+    pub stalled_since: Option<Nanos>,
 }
 
 /// The nodes that could have answered a read since the last sample, but did not.

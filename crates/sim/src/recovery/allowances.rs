@@ -37,6 +37,7 @@ pub(super) const TOO_LONG_REASON: &str =
     "a node was still catching up when the capacity check ended; lengthen run_for";
 pub(super) const NO_QUORUM_REASON: &str =
     "the cluster did not catch up, and kept no leader while its quorum was slow or behind";
+pub(super) const STALLED_QUORUM_REASON: &str = "a running quorum had stopped committing when the faults ended; expect commits `before_recovery` to make that a failure";
 pub(super) const MANY_SNAPSHOTS_REASON: &str = "a node caught up, but installed one snapshot after another with no new fault; keep more entries after a snapshot";
 pub(super) const WIPED_FOLLOWER_REASON: &str =
     "a wiped follower was still behind when the capacity check ended";
@@ -47,7 +48,7 @@ pub(super) const NO_FAILOVER_REASON: &str =
 pub(super) const NO_SPARE_NODE_REASON: &str =
     "the leader was not crashed, because a lasting fault leaves no quorum without it";
 /// The notes that come from the system's behaviour, and so show a bug unless that is its design.
-pub const DESIGN_REASONS: [&str; 9] = [
+pub const DESIGN_REASONS: [&str; 10] = [
     SILENT_LEADER_REASON,
     ELECTS_ON_DEMAND_REASON,
     LOAD_SHEDDING_REASON,
@@ -56,6 +57,7 @@ pub const DESIGN_REASONS: [&str; 9] = [
     NARROW_MARGIN_REASON,
     TOO_LONG_REASON,
     NO_QUORUM_REASON,
+    STALLED_QUORUM_REASON,
     MANY_SNAPSHOTS_REASON,
 ];
 

@@ -2,6 +2,7 @@
 
 use crate::forgetting::Forgetting;
 use crate::memory::MemoryGuard;
+use crate::monitors::lag::Suspects;
 use crate::record::trace::RecordKind;
 use crate::recovery::{CheckVariant, Recovery};
 use crate::replica::System;
@@ -108,7 +109,8 @@ impl Driver {
                 world.end_fault_phase();
                 if world.plan.settles {
                     world.begin_recovery_phase();
-                    let suspects = world.monitors.lag.suspects;
+                    let stalled_since = world.monitors.capacity.stalled_since;
+                    let suspects = Suspects { stalled_since, ..world.monitors.lag.suspects };
                     self.recovery.insert(Recovery::new(self.check_variant)).begin(world, suspects);
                 }
             }

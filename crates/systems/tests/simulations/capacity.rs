@@ -165,6 +165,42 @@ fn an_honest_overload_gets_a_note() {
 }
 
 #[test]
+fn a_quorum_that_stalls_until_the_faults_end_is_named() {
+    let mut stall_count = 0;
+    for (nodes, down) in [(3, &["n2"][..]), (5, &["n2", "n4"])] {
+        for options in ["pre_vote: 0", "pre_vote: 1, check_quorum: 1", "flow_control: 0, check_quorum: 1"] {
+            for (command_size, link_rate) in
+                [("100B", "1MB/s"), ("16KB", "1MB/s"), ("1MB", "1MB/s"), ("16KB", "2KB/s")]
+            {
+                let crashes = String::from_iter(
+                    down.iter().map(|node| format!(r#"{{ crash: {{ node: "{node}" }} }}, "#)),
+                );
+                let text = format!(
+                    r#"{{ version: 1, name: "slow-quorum", nodes: {nodes}, run_for: "20s", system: {{ whitewater: {{ {options} }} }},
+                      network: {{ latency: "1ms", in_order: true }}, capacity: {{ command_size: "{command_size}", link_rate: "1GB/s" }},
+                      timeline: [{{ at: "0s", do: {{ timeout: {{ node: "n1" }} }} }},
+                        {{ at: "1s", do: [{crashes}{{ throttle: {{ node: "n3", link_rate: "{link_rate}" }} }}], for: "1h" }},
+                        {{ at: "1100ms", do: {{ request: {{ node: "n1", count: 20 }} }} }}],
+                      expect: [{{ before_recovery: "commit > 1" }}, {{ before_recovery: "commit > 20" }}] }}"#
+                );
+                let verdict = run(Scenario::parse("slow-quorum.json", &text).unwrap().plan(1));
+                let is_named =
+                    verdict.omitted_probe().is_some_and(|note| note.contains("stopped committing"));
+                match verdict.unmet().count() {
+                    0 => assert!(!is_named, "{text}"),
+                    1 => {}
+                    _ => {
+                        assert!(is_named, "{:?}: {text}", verdict.omitted_probe());
+                        stall_count += 1;
+                    }
+                }
+            }
+        }
+    }
+    assert!(stall_count >= 4, "{stall_count} stalls");
+}
+
+#[test]
 fn retries_that_saturate_the_disks_get_a_note() {
     let text = r#"{ version: 1, name: "storm", nodes: 3, run_for: "5s", client_retries: "next_node", system: { whitewater: { forward: true } },
         capacity: { command_size: "8KB", disk_rate: "1MiB/s" }, clients: [{ count: 1, every: "60ms", reads: 0, timeout: "100ms" }],

@@ -13,7 +13,7 @@ use crate::monitors::capacity::{LagSample, SAMPLES_PER_TIMEOUT};
 use crate::recovery::Recovery;
 use crate::recovery::allowances::{
     Allowance, MANY_SNAPSHOTS_REASON, NARROW_MARGIN_REASON, NO_FLOW_CONTROL_REASON, NO_QUORUM_REASON,
-    RETRY_STORM_REASON, STANDING_FAULT_REASON, TOO_LONG_REASON, WIPED_FOLLOWER_REASON,
+    RETRY_STORM_REASON, STALLED_QUORUM_REASON, STANDING_FAULT_REASON, TOO_LONG_REASON, WIPED_FOLLOWER_REASON,
 };
 use crate::recovery::capacity::budget::{base_time_limit, operation_count, queued_time};
 use crate::recovery::controls::Controls;
@@ -87,6 +87,13 @@ impl Recovery {
         cluster.restore_capacity();
         self.begin_stage(cluster, RecoveryStage::Capacity, None);
         let view = &cluster.view();
+        // Raft promises no progress while the quorum's messages outlast an election timeout (§5.6), so this is no failure.
+        // But restarted nodes and ended throttles are about to hide it.
+        let stall_time =
+            self.probes.suspects.stalled_since.take().map_or(0, |since| view.environment.now - since);
+        if stall_time > view.election_timeouts_to_nanos(MAX_PAUSE_TIMEOUTS) {
+            self.probes.first_skipped_check = Some(STALLED_QUORUM_REASON);
+        }
         self.capacity_check = CapacityCheck {
             started_at: view.environment.now,
             initial_event_count: view.environment.counters.event_count,
