@@ -8,7 +8,7 @@
 mod budget;
 mod diagnosis;
 
-use crate::active_faults::NodeFault;
+use crate::active_faults::{ActiveFault, FaultKind, NodeFault};
 use crate::monitors::capacity::{LagSample, SAMPLES_PER_TIMEOUT};
 use crate::recovery::Recovery;
 use crate::recovery::allowances::{
@@ -84,16 +84,14 @@ impl CapacityCheck {
 
 impl Recovery {
     pub(super) fn begin_capacity_check(&mut self, cluster: &mut dyn Controls) {
+        // Raft promises no progress while the quorum's messages outlast an election timeout (§5.6), so this is no failure.
+        let stalled_since = self.probes.suspects.stalled_since.take();
+        if stalled_since.is_some_and(|since| would_hide_stall(&cluster.view(), since)) {
+            self.probes.first_skipped_check = Some(STALLED_QUORUM_REASON);
+        }
         cluster.restore_capacity();
         self.begin_stage(cluster, RecoveryStage::Capacity, None);
         let view = &cluster.view();
-        // Raft promises no progress while the quorum's messages outlast an election timeout (§5.6), so this is no failure.
-        // But restarted nodes and ended throttles are about to hide it.
-        let stall_time =
-            self.probes.suspects.stalled_since.take().map_or(0, |since| view.environment.now - since);
-        if stall_time > view.election_timeouts_to_nanos(MAX_PAUSE_TIMEOUTS) {
-            self.probes.first_skipped_check = Some(STALLED_QUORUM_REASON);
-        }
         self.capacity_check = CapacityCheck {
             started_at: view.environment.now,
             initial_event_count: view.environment.counters.event_count,
@@ -314,6 +312,13 @@ impl Recovery {
         cluster.lift_capacity(note.is_some());
         self.begin_under_load_stage(cluster);
     }
+}
+
+/// Returns true if the quorum has committed nothing for long, and the check is about to restart a node or end a throttle.
+fn would_hide_stall(view: &ClusterView<'_>, since: Nanos) -> bool {
+    let is_ending = |active: &ActiveFault| active.fault.kind == FaultKind::Throttle && active.end.is_some();
+    view.environment.now - since > view.election_timeouts_to_nanos(MAX_PAUSE_TIMEOUTS)
+        && (view.recoverable_nodes() & !view.live_nodes() != 0 || view.faults.iter().any(is_ending))
 }
 
 /// Advances a lag by one sample. `behind_at` is the applied index of what is behind.
