@@ -2,7 +2,8 @@
 
 Usage: node_grid.py path/to/whitewater NAME=path/to/older/whitewater...
 
-Exits with 1 if a cell is worse than the best older node by more than the limit and the noise, unless its link is slow and reorders.
+Exits with 1 if a cell is worse than the best older node by more than the limit and the noise. A slow link that reorders may be worse,
+but must not carry too many copies.
 """
 
 from __future__ import annotations
@@ -21,6 +22,8 @@ from typing import Any
 CELLS = 400
 SEEDS = 30
 LIMIT = 1.25
+MAX_COPIES = 3
+RUN_SECONDS = 10
 MEASURES = {"commit_latency_max": "slowest write", "throughput": "throughput"}
 
 
@@ -55,7 +58,7 @@ class Cell:
             "version": 1,
             "name": "cell",
             "nodes": 3,
-            "run_for": "10s",
+            "run_for": f"{RUN_SECONDS}s",
             "settle": False,
             "system": {self.system: {"pre_vote": 1, "check_quorum": 1}},
             "election_timeout": ["1s", "2s"],
@@ -66,7 +69,7 @@ class Cell:
             # Requests go straight to the leader, so that neither the first election nor a client's retries decide the result.
             "chaos": [{"every": f"{gap // 2}ms-{3 * gap // 2}ms", "pick": [{"do": {"request": {"node": "leader", "count": count}}}]}],
             "timeline": timeline,
-            "measure": ["commit_latency", "throughput"],
+            "measure": ["commit_latency", "throughput", "link_bytes"],
         }
 
 
@@ -101,6 +104,7 @@ def measure(whitewater: str, scenario: Path) -> dict[str, list[float]]:
         "commit_latency_max": [math.log(seed["commit_latency_max"]) for seed in seeds if "commit_latency_max" in seed],
         # The rate is rounded down.
         "throughput": [-math.log(seed["throughput"] + 1) for seed in seeds],
+        "link_bytes": [math.log(seed["link_bytes_max"]) for seed in seeds],
     }
 
 
@@ -116,6 +120,7 @@ def main() -> None:
     older = {name: str(Path(path).resolve()) for name, path in (argument.split("=", 1) for argument in sys.argv[2:])}
     ratios: dict[tuple[str, str], list[float]] = {}
     worse: list[str] = []
+    copies: list[float] = []
     is_failed = False
     with tempfile.TemporaryDirectory() as folder:
         scenario = Path(folder, "cell.json")
@@ -123,6 +128,8 @@ def main() -> None:
             scenario.write_text(json.dumps(cell.scenario()), encoding="utf-8")
             new = measure(whitewater, scenario)
             results = {name: measure(path, scenario) for name, path in older.items()}
+            if cell.is_slow_and_reorders():
+                copies.append(statistics.mean(map(math.exp, new["link_bytes"])) / (cell.write_bytes * cell.writes_per_s * RUN_SECONDS))
             for key, title in MEASURES.items():
                 comparisons = {name: compare(new[key], old[key]) for name, old in results.items()}
                 for name, (ratio, _) in comparisons.items():
@@ -134,7 +141,7 @@ def main() -> None:
     print(f"""# The node beside its earlier releases
 
 {CELLS} cells are drawn from a grid of latencies (1 to 150 ms), jitter, ordering, loss (up to 20%), link rates, sizes of a write, loads (up to 3,000 per second),
-pauses, and one or two followers, for both APIs. Each runs for 10 s of virtual time with {SEEDS} seeds and the service's default timeouts, and its faults last throughout.
+pauses, and one or two followers, for both APIs. Each runs for {RUN_SECONDS} s of virtual time with {SEEDS} seeds and the service's default timeouts, and its faults last throughout.
 A ratio compares the geometric means over the seeds. It is above 1 where today's node is worse.
 
 `make bench-grid OLDER='COMMIT=PATH...'` writes this page. Each path is today's command, built with `crates/raft/src` and `crates/systems/src/whitewater` of that commit.
@@ -144,13 +151,14 @@ A ratio compares the geometric means over the seeds. It is above 1 where today's
     for (name, title), values in ratios.items():
         counts = f"{sum(value < 1 / LIMIT for value in values)} | {sum(value > LIMIT for value in values)}"
         print(f"| {name} | {title} | {min(values):.2f} | {statistics.geometric_mean(values):.2f} | {max(values):.2f} | {counts} |")
+    print(f"\nIn the {len(copies)} cells with a slow link that reorders, the busiest link carries on average up to {max(copies):.1f} times the data that was written.")
     if worse:
         print("\nThese cells are worse than with the better of those nodes. The last column takes two standard errors off the ratio.")
         print("Where a write takes longer than a heartbeat and the link is not ordered, the node sends copies until it has seen that heartbeats overtake the data.\n")
         print(f"| {' | '.join(field.name.replace('_', ' ') for field in fields(Cell))} | measure | ratio | at least |")
         print("|---" * (len(fields(Cell)) + 1) + "|--:|--:|")
         print("\n".join(worse))
-    sys.exit(is_failed)
+    sys.exit(is_failed or max(copies) > MAX_COPIES)
 
 
 if __name__ == "__main__":

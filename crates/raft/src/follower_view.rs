@@ -106,6 +106,7 @@ impl<C> FollowerView<'_, C> {
         self.change(|progress| progress.record_sent(last_sent));
         if let Some(link) = self.link.as_mut().filter(|_| last_sent > after) {
             link.last_sent = last_sent;
+            link.copy_end.get_or_insert(last_sent);
         }
     }
 
@@ -125,7 +126,7 @@ impl<C> FollowerView<'_, C> {
 
     pub(crate) fn on_chunk_acknowledged(&mut self) {
         if let Some(link) = &mut self.link {
-            link.chunks.on_progress(MIN_CHUNK_WAIT);
+            link.chunks.on_progress(MIN_CHUNK_WAIT, false);
         }
     }
 
@@ -141,12 +142,12 @@ impl<C> FollowerView<'_, C> {
         let has_advanced = self.change(|progress| progress.accept(match_index));
         let Some(link) = &mut self.link else { return has_advanced };
         if has_advanced {
-            link.on_progress();
+            link.on_progress(match_index);
         }
         if before.mode == Mode::Probe {
             let last_sent = link.last_sent;
             if has_advanced {
-                link.chunks.on_progress(MIN_CHUNK_WAIT);
+                link.chunks.on_progress(MIN_CHUNK_WAIT, false);
             }
             // The follower has answered a heartbeat that followed the probe, but not the probe. Ending it resends its entries.
             if match_index == before.prev_log_index() && last_sent > self.progress.match_index {
@@ -191,7 +192,7 @@ impl<C> FollowerView<'_, C> {
             link.has_dropped_entries = true;
             return probe_if(is_current && self.try_resend(out));
         }
-        link.entries.on_resend();
+        link.on_resend();
         // The follower has dropped entries. A probe would stop the stream for a round trip, and the burst after it is the most
         // likely to be reordered. But a large backlog may fill the link, so it waits for a probe unless the gap has closed.
         let has_gap_closed = prev_log_index == progress.match_index;
@@ -214,7 +215,7 @@ impl<C> FollowerView<'_, C> {
             || !self.rules.waits_for_entries_in_flight;
         if is_due {
             link.has_dropped_entries = false;
-            link.entries.on_resend();
+            link.on_resend();
         }
         is_due
     }

@@ -15,8 +15,8 @@
 //! Data may overtake data on such a link too, and a follower drops all that does. So the leader starts with one message in
 //! flight, adds others slowly, and starts over when the follower drops any.
 //!
-//! The rule is also slow on a saturated link that reorders messages, each of which takes less than a heartbeat or two. Such a
-//! link looks like a fast one, and can carry the data many times.
+//! The rule is also slow on a busy link that reorders messages, if some data arrives in every heartbeat interval or two. That
+//! looks like jitter, and the link can carry the data many times.
 //!
 //! There is no clock here. A wait counts the heartbeat intervals in which the follower has reported the data missing, so a
 //! pause of either node, or a link that is down, does not lengthen it.
@@ -47,6 +47,8 @@ pub(crate) struct Link {
     pub(crate) last_sent: Index,
     /// The last index that a heartbeat has asked about. Its rejection does not show that any entries were rejected.
     pub(crate) last_asked: Index,
+    /// The last entry of the first message since the latest resend, once there is one.
+    pub(crate) copy_end: Option<Index>,
     /// Whether matchIndex has risen since the last heartbeat.
     pub(crate) has_advanced: bool,
     /// Whether the stream has gone back to matchIndex since that last rose.
@@ -60,15 +62,23 @@ pub(crate) struct Link {
 }
 
 impl Link {
+    /// Records that entries are about to be sent again.
+    pub(crate) fn on_resend(&mut self) {
+        self.copy_end = None;
+        self.entries.on_resend();
+    }
+
     /// Records that matchIndex has risen.
     #[inline]
-    pub(crate) fn on_progress(&mut self) {
+    pub(crate) fn on_progress(&mut self, match_index: Index) {
         self.has_advanced = true;
         self.has_rewound = false;
         let starts_over = mem::take(&mut self.has_dropped_entries) || self.entries.backoff() > 0;
         self.acknowledgements = if starts_over { 0 } else { self.acknowledgements.saturating_add(1) };
         // Jitter lets a heartbeat overtake data too, but only briefly. That may keep a link slow, and not make it so.
-        self.entries.on_progress(if self.entries.is_link_slow() { 0 } else { 2 });
+        let min_wait = if self.entries.is_link_slow() { 0 } else { 2 };
+        // The latest copy would be acknowledged to its end, so less than that answers an earlier message.
+        self.entries.on_progress(min_wait, self.copy_end.is_some_and(|end| match_index < end));
     }
 
     /// On a slow link, how many full messages may be in flight when the next one is sent.
@@ -127,12 +137,19 @@ impl Resends {
     }
 
     /// Records that the follower has acknowledged new data. That was overtaken if it was reported missing for `min_wait`.
+    /// `is_before_copy` says that it was sent before the latest copy.
     #[inline]
-    pub(crate) fn on_progress(&mut self, min_wait: u32) {
-        if self.is_missing_since_resend && self.waited() >= min_wait {
+    pub(crate) fn on_progress(&mut self, min_wait: u32, is_before_copy: bool) {
+        let was_overtaken = if is_before_copy && self.resent_at > 0 {
+            self.missing_for >= min_wait
+        } else {
+            self.is_missing_since_resend && self.waited() >= min_wait
+        };
+        if was_overtaken {
             // If the last copy was quick, the earlier ones were lost. Even otherwise they may have been, so they count in part.
-            let earlier = self.resent_at.min(MAX_BACKOFF.max(self.patience / 2));
-            let took = self.waited() + if self.waited() < MIN_CHUNK_WAIT { 0 } else { earlier };
+            let were_lost = !is_before_copy && self.waited() < MIN_CHUNK_WAIT;
+            let earlier = if were_lost { 0 } else { self.resent_at.min(MAX_BACKOFF.max(self.patience / 2)) };
+            let took = self.waited() + earlier;
             // One small message must not make the leader impatient with the next large one.
             self.patience =
                 took.saturating_mul(2).saturating_add(MIN_PATIENCE).max(self.patience - self.patience / 4);

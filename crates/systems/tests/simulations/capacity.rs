@@ -118,6 +118,30 @@ fn few_large_entries_cross_a_link_at_most_three_times() {
 }
 
 #[test]
+fn steady_writes_cross_a_slow_link_at_most_three_times_at_any_distance() {
+    // The writes need half of the link. Where a round trip outlasts a heartbeat interval, copies follow each other closely.
+    for latency_ms in [1, 20, 50, 75, 150] {
+        for (kilobytes, gap_ms) in [(20, 40), (60, 125), (120, 250), (200, 500), (500, 1_000)] {
+            let text = format!(
+                r#"{{ version: 1, name: "steady", nodes: 3, run_for: "20s", settle: false, election_timeout: ["1s", "2s"],
+                  heartbeat: "100ms", network: {{ latency: "{latency_ms}ms" }},
+                  capacity: {{ command_size: "{kilobytes}KB", link_rate: "1MB/s" }},
+                  timeline: [{{ at: "0s", do: {{ timeout: {{ node: "n1" }} }} }}],
+                  chaos: [{{ every: "{}ms-{}ms", pick: [{{ do: {{ request: {{ node: "leader" }} }} }}] }}],
+                  measure: ["link_bytes"], expect: [{{ measured: {{ what: "link_bytes", at_most: "{}KB" }} }}] }}"#,
+                gap_ms / 2,
+                3 * gap_ms / 2,
+                3 * kilobytes * 20_000 / gap_ms
+            );
+            let scenario = Scenario::parse("steady.json", &text).unwrap();
+            // A run in which each original arrives within a heartbeat interval of its copy looks like jitter to the leader.
+            let missed = (1..=30).filter(|seed| run(scenario.plan(*seed)).unmet().next().is_some()).count();
+            assert!(missed <= if latency_ms < 150 { 0 } else { 3 }, "{missed} seeds of {text}");
+        }
+    }
+}
+
+#[test]
 fn waiting_to_resend_lost_entries_is_no_pause_for_a_slow_node() {
     let scenario = load_scenario("campaign/slow-return.json");
     for seed in [8, 132] {
