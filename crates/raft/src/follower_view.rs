@@ -1,6 +1,8 @@
 //! The only code that changes a leader's view of a follower. In a debug build, each change asserts that
 //! matchIndex < nextIndex <= the leader's last index + 1, and that matchIndex has not fallen.
 
+use core::mem;
+
 use crate::effects::Effects;
 use crate::node::Node;
 use crate::progress::{Mode, Progress};
@@ -106,7 +108,9 @@ impl<C> FollowerView<'_, C> {
         self.change(|progress| progress.record_sent(last_sent));
         if let Some(link) = self.link.as_mut().filter(|_| last_sent > after) {
             link.last_sent = last_sent;
-            link.copy_end.get_or_insert(last_sent);
+            if mem::take(&mut link.is_resending) {
+                link.copy_end.get_or_insert(last_sent);
+            }
         }
     }
 

@@ -162,7 +162,10 @@ impl<C: Clone> Node<C> {
         }
         match verdict {
             Verdict::Accepted { .. } => self.on_append_accepted(peer_slot, message, out),
-            Verdict::Rejected { prev_log_index, .. } => {
+            Verdict::Rejected { prev_log_index, conflict_index, .. } => {
+                if let Some(link) = self.links.get_mut(peer_slot) {
+                    link.first_missing = conflict_index;
+                }
                 self.on_append_rejected(peer_slot, message, prev_log_index, out)
             }
         }

@@ -47,7 +47,11 @@ pub(crate) struct Link {
     pub(crate) last_sent: Index,
     /// The last index that a heartbeat has asked about. Its rejection does not show that any entries were rejected.
     pub(crate) last_asked: Index,
-    /// The last entry of the first message since the latest resend, once there is one.
+    /// The first entry that the follower lacked, according to its latest rejection.
+    pub(crate) first_missing: Index,
+    /// Whether the next entries that are sent are a copy.
+    pub(crate) is_resending: bool,
+    /// The last entry of the oldest copy that has not been acknowledged.
     pub(crate) copy_end: Option<Index>,
     /// Whether matchIndex has risen since the last heartbeat.
     pub(crate) has_advanced: bool,
@@ -64,7 +68,7 @@ pub(crate) struct Link {
 impl Link {
     /// Records that entries are about to be sent again.
     pub(crate) fn on_resend(&mut self) {
-        self.copy_end = None;
+        self.is_resending = true;
         self.entries.on_resend();
     }
 
@@ -77,8 +81,11 @@ impl Link {
         self.acknowledgements = if starts_over { 0 } else { self.acknowledgements.saturating_add(1) };
         // Jitter lets a heartbeat overtake data too, but only briefly. That may keep a link slow, and not make it so.
         let min_wait = if self.entries.is_link_slow() { 0 } else { 2 };
-        // The latest copy would be acknowledged to its end, so less than that answers an earlier message.
-        self.entries.on_progress(min_wait, self.copy_end.is_some_and(|end| match_index < end));
+        // A copy would be acknowledged to its end. So missing entries that end sooner came in an earlier message.
+        let is_before_copy =
+            self.copy_end.is_some_and(|end| (self.first_missing..end).contains(&match_index));
+        self.entries.on_progress(min_wait, is_before_copy);
+        self.copy_end.take_if(|end| *end <= match_index);
     }
 
     /// On a slow link, how many full messages may be in flight when the next one is sent.
@@ -100,7 +107,7 @@ pub(crate) struct Resends {
     resent_at: u32,
     is_missing_in_this_interval: bool,
     is_missing_since_resend: bool,
-    /// For how many intervals heartbeats may overtake the data. For entries, it stays 0 on an ordered link.
+    /// For how many intervals heartbeats may overtake the data. For entries, it is rarely above 0 on an ordered link.
     patience: u32,
     /// The intervals without missing data since `patience` was set.
     quiet_for: u32,
@@ -137,7 +144,7 @@ impl Resends {
     }
 
     /// Records that the follower has acknowledged new data. That was overtaken if it was reported missing for `min_wait`.
-    /// `is_before_copy` says that it was sent before the latest copy.
+    /// `is_before_copy` says that it was sent before any of the copies.
     #[inline]
     pub(crate) fn on_progress(&mut self, min_wait: u32, is_before_copy: bool) {
         let was_overtaken = if is_before_copy && self.resent_at > 0 {
