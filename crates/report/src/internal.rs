@@ -9,6 +9,7 @@ pub use crate::html::recorded::record_for;
 pub use crate::outcome::supersede::supersedes;
 pub use crate::outcome::test_report::component::ComponentReportExt;
 pub use crate::outcome::test_report::conclusion::TestReportExt;
+pub use crate::outcome::test_report::frequency::SUITE_VERSION;
 pub use crate::outcome::test_report::suite::SuiteExt;
 pub use crate::overview::RunOverview;
 pub use crate::sections::checks::{check_not_run_message, unexercised_core_check_messages};

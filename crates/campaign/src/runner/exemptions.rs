@@ -106,6 +106,9 @@ pub struct CauseCounts {
     /// earlier release's format. Filled only while the list of known failures is being recorded.
     #[doc(hidden)]
     pub replaces: BTreeMap<Cause, BTreeSet<Cause>>,
+    /// The number of runs with each cause, by the name of their scenario. Filled only while the list of known failures is being recorded.
+    #[doc(hidden)]
+    pub by_scenario: BTreeMap<(String, Cause), u64>,
     /// What the actions did, by the text of their scenario. Variants share its name, and `Summary` is frozen.
     pub(crate) effects: BTreeMap<String, ActionEffects>,
 }
@@ -139,6 +142,9 @@ impl CauseCounts {
         }
         for (cause, legacy_stall_causes) in &other.replaces {
             self.replaces.entry(cause.clone()).or_default().extend(legacy_stall_causes.iter().cloned());
+        }
+        for (key, runs) in &other.by_scenario {
+            *self.by_scenario.entry(key.clone()).or_default() += runs;
         }
         self.evict_excess_causes();
     }
@@ -224,6 +230,9 @@ impl CauseLog {
         }
         if scenario.exemptions().accepts_all_causes() {
             counts.map_legacy_stall_causes(scenario, &causes);
+            for cause in &causes {
+                *counts.by_scenario.entry((scenario.name().to_owned(), cause.clone())).or_default() += 1;
+            }
         }
         // If a run has failure causes but still passes, all of those causes are known failures.
         counts.known_runs += u64::from(!causes.is_empty() && verdict.outcome() == Outcome::Held);

@@ -90,6 +90,12 @@ impl Checks {
         &mut self.coverage.markers
     }
 
+    /// Records that the network delivers a message for the second time.
+    #[doc(hidden)]
+    pub fn on_duplicate(&mut self) {
+        self.violations.cause_tracker.has_duplicates = true;
+    }
+
     /// Counts a rare event that only the simulator sees.
     #[doc(hidden)]
     pub fn on_rare_event(&mut self, node: NodeId, event: RareEvent) {

@@ -18,6 +18,8 @@ use std::mem::{Discriminant, discriminant};
 pub(crate) struct SignatureTracker {
     pub(crate) known_signatures: Vec<Cause>,
     pub(crate) accepts_all_causes: bool,
+    /// Whether the network has delivered a message twice.
+    pub(crate) has_duplicates: bool,
     /// For each node, the step and the kind of the last message that it received.
     last_received_messages: Vec<Option<(u32, Kind)>>,
     seen_signatures: Vec<SignatureRecord>,
@@ -30,6 +32,8 @@ struct SignatureRecord {
     cause: Cause,
     statement_kinds: Vec<StatementKind>,
     trigger_message: Option<Kind>,
+    /// A bitmask of the nodes that have had this violation.
+    nodes: u64,
     is_known_failure: bool,
 }
 
@@ -41,6 +45,7 @@ impl SignatureTracker {
     pub(crate) fn reset(&mut self, node_count: usize) {
         self.known_signatures.clear();
         self.accepts_all_causes = false;
+        self.has_duplicates = false;
         self.seen_signatures.clear();
         self.last_received_messages.clear();
         self.last_received_messages.resize(node_count, None);
@@ -59,12 +64,15 @@ impl SignatureTracker {
     pub(crate) fn record_violation(&mut self, property: Property, at: At, evidence: &[Evidence]) -> bool {
         let (trigger_message, statement_kinds) =
             (self.trigger_message(property, at, evidence), || evidence.iter().map(statement_kind));
-        let is_same_signature = |record: &&SignatureRecord| {
-            (record.cause.property(), record.trigger_message) == (property, trigger_message)
+        // A node that stays in a bad state has the violation again in each step, whichever message it handles then.
+        let is_same_signature = |record: &&mut SignatureRecord| {
+            record.cause.property() == property
+                && (record.trigger_message == trigger_message || record.nodes & at.node.bit() != 0)
                 && statement_kinds().eq(record.statement_kinds.iter().copied())
         };
         // An invariant can be violated at every step, so avoid formatting the same signature again.
-        if let Some(record) = self.seen_signatures.iter().find(is_same_signature) {
+        if let Some(record) = self.seen_signatures.iter_mut().find(is_same_signature) {
+            record.nodes |= at.node.bit();
             return record.is_known_failure;
         }
         // Sort and deduplicate the statement names, so that the signature does not depend on their order.
@@ -73,6 +81,9 @@ impl SignatureTracker {
         text.extend(trigger_message.map(|kind| format!(" on {}", kind.name())));
         let cause = match property.class() {
             PropertyClass::Outcome => self.safety_failure_signature(property, &text),
+            _ if self.has_duplicates && evidence.iter().any(is_unconfirmed_read) => {
+                self.narrowed(property, &text, "with duplicated messages")
+            }
             _ => Cause::new(property, &text),
         };
         let is_known_failure = self.accepts_all_causes || self.known_signatures.contains(&cause);
@@ -80,9 +91,21 @@ impl SignatureTracker {
             cause,
             statement_kinds: statement_kinds().collect(),
             trigger_message,
+            nodes: at.node.bit(),
             is_known_failure,
         });
         is_known_failure
+    }
+
+    /// Adds `condition` to a signature, unless only the signature without it is a known failure.
+    fn narrowed(&self, property: Property, text: &str, condition: &str) -> Cause {
+        let narrow = Cause::new(property, &format!("{text} {condition}"));
+        let wide = Cause::new(property, text);
+        if self.known_signatures.contains(&wide) && !self.known_signatures.contains(&narrow) {
+            wide
+        } else {
+            narrow
+        }
     }
 
     /// Builds the failure signature of a safety violation, which also names the first invariant that
@@ -137,6 +160,12 @@ impl SignatureTracker {
     }
 }
 
+/// Every bug in the confirmation of reads has the same evidence. But one that takes a duplicated message for a
+/// confirmation cannot explain a run without any.
+fn is_unconfirmed_read(evidence: &Evidence) -> bool {
+    matches!(evidence.says, Statement::ServedUnconfirmed { .. })
+}
+
 fn statement_kind(evidence: &Evidence) -> StatementKind {
     let qualifier = if let Statement::Sent { kind, .. } = evidence.says {
         kind.name()
@@ -166,8 +195,9 @@ fn qualified_statement_name(evidence: &Evidence) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::membership::Membership;
     use crate::observe::Role;
-    use crate::types::NodeId;
+    use crate::types::{Command, NodeId};
     use Property::{LogMatching, Monotonicity, TermsGoUp};
 
     /// Records violations of two invariants and then of Log Matching. Returns the signature of the last
@@ -195,6 +225,46 @@ mod tests {
             (Statement::Changed(Changed::ElectionTimer), "Changed(election timer)"),
         ] {
             assert_eq!(qualified_statement_name(&Evidence::new(At::default(), statement)), expected);
+        }
+    }
+
+    #[test]
+    fn lasting_violation_has_one_signature_for_each_way_in_which_it_begins() {
+        let mut tracker = SignatureTracker::default();
+        tracker.reset(2);
+        let steps = [
+            (0, Kind::AppendEntriesReply),
+            (0, Kind::RequestVote),
+            (1, Kind::AppendEntries),
+            (1, Kind::Other),
+        ];
+        for (step, (node, kind)) in (1..).zip(steps) {
+            let at = At { step, node: NodeId(node), time: 0 };
+            tracker.on_receive(at, kind);
+            tracker.record_violation(
+                Monotonicity,
+                at,
+                &[Evidence { at, says: Statement::InTerm { term: 1 } }],
+            );
+        }
+        let texts = Vec::from_iter(tracker.causes().map(Cause::text));
+        assert_eq!(texts, ["InTerm on AppendEntries reply", "InTerm on AppendEntries"]);
+    }
+
+    #[test]
+    fn known_read_bug_that_needs_duplicates_does_not_cover_a_run_without_any() {
+        const WIDE: &str = "ServedUnconfirmed";
+        const NARROW: &str = "ServedUnconfirmed with duplicated messages";
+        for (entry, has_duplicates, is_known) in
+            [(WIDE, false, true), (WIDE, true, true), (NARROW, false, false), (NARROW, true, true)]
+        {
+            let known_signatures = vec![Cause::new(Property::FreshReads, entry)];
+            let mut tracker =
+                SignatureTracker { known_signatures, has_duplicates, ..SignatureTracker::default() };
+            let members = Membership::with_first_voters(3);
+            let says = Statement::ServedUnconfirmed { command: Command::new(1, 1), nodes: 1, members };
+            let evidence = [Evidence { at: At::default(), says }];
+            assert_eq!(tracker.record_violation(Property::FreshReads, At::default(), &evidence), is_known);
         }
     }
 

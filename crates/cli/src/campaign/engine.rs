@@ -51,8 +51,7 @@ impl Campaign<'_> {
         let (start_time, threads, format) =
             (Instant::now(), args.runs.threads.count(), args.runs.results.format);
         let mut output = Output::open(args.runs.results.output.as_deref(), global_args.color)?;
-        let (options, jobs) =
-            (fuzz_options(args, threads), build_jobs(scenario_rows, &args.folder.report_dir));
+        let (options, jobs) = (fuzz_options(args), build_jobs(scenario_rows, &args.folder.report_dir));
         let mut cluster = ClusterPart {
             scenario_rows,
             jobs: &jobs,
@@ -148,12 +147,12 @@ fn run_parts(
     false
 }
 
-fn fuzz_options(fuzz_args: &FuzzArgs, threads: usize) -> FuzzOptions {
+pub(crate) fn fuzz_options(fuzz_args: &FuzzArgs) -> FuzzOptions {
     let stop_early = fuzz_args.runs.stop == StopCondition::Early;
     let settings = Settings { stop_early, ..Settings::default() };
     FuzzOptions {
         settings,
-        threads,
+        threads: fuzz_args.runs.threads.count(),
         shard: fuzz_args.shard.unwrap_or(Shard::WHOLE),
         named: fuzz_args.keep_going,
     }

@@ -7,6 +7,7 @@ mod baseline;
 mod ci_steps;
 mod encodings;
 mod imports;
+mod known_failures;
 mod pages;
 #[cfg(target_os = "linux")]
 mod release;

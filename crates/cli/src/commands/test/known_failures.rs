@@ -1,13 +1,17 @@
 //! `test --record-known-failures`: writes a suite's failure causes and their frequencies to the project file.
 
+use crate::args::GlobalArgs;
+use crate::commands::test::rare_causes::CauseSearch;
 use crate::error::CliError;
 use crate::files::read;
+use crate::output::progress::ProgressKind;
 use crate::output::{eprint, write_error};
 use crate::project::Project;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicBool;
 use toml_edit::{ArrayOfTables, DocumentMut, Item, Table, TableLike, Value};
 use whitewater_campaign::atomic_file;
-use whitewater_campaign::fuzz::CauseCounts;
+use whitewater_campaign::fuzz::{CauseCounts, FuzzOptions, Job};
 use whitewater_check::exemptions::{Cause, FailureFrequency};
 use whitewater_report::format::{pluralize, printable};
 use whitewater_report::internal::ComponentReportExt;
@@ -23,7 +27,10 @@ const DEFAULT_REASON: &str = "not fixed yet";
 pub(super) fn record_known_failures(
     report: &TestReport,
     project: &Project,
-    test_name: Option<&str>,
+    jobs: Vec<Job>,
+    options: FuzzOptions,
+    global_args: &GlobalArgs,
+    stop_flag: &AtomicBool,
 ) -> Result<(), CliError> {
     let file = project.file.display().to_string();
     // Do not record failure counts from an incomplete test run, because they would be too low.
@@ -33,10 +40,25 @@ pub(super) fn record_known_failures(
         eprint(format_args!("{file} is unchanged, because not every run finished"));
         return Ok(());
     }
+    // The counts are those of the test, with which later tests are compared.
+    let mut causes = report.causes.clone();
+    let mut search = CauseSearch::new(report, jobs);
+    if let Some(search) = &mut search {
+        if !global_args.quiet {
+            eprint(
+                "Searching further seeds for rare causes; Ctrl-C ends the search, and records what it has found",
+            );
+        }
+        search.run(options, stop_flag, ProgressKind::from_args(global_args));
+        for cause in search.causes.known.keys() {
+            causes.known.entry(cause.clone()).or_default();
+        }
+        causes.replaces.clone_from(&search.causes.replaces);
+    }
     // Read the project file again: it may have been edited while the suite ran, which can take hours.
     let text = read(&project.file).map_err(|error| CliError::diagnostics([error]))?;
     let (text, change_messages) =
-        update_known_failure_tables(&text, test_name, &report.causes, |cause, runs| {
+        update_known_failure_tables(&text, global_args.test_name.as_deref(), &causes, |cause, runs| {
             report.frequency_of(cause, runs)
         })
         .map_err(|error| CliError::usage(format!("cannot update {file}: {error}")))?;
@@ -45,6 +67,9 @@ pub(super) fn record_known_failures(
     atomic_file::write(&resolved_path, text).map_err(|error| write_error(&file, &error))?;
     change_messages.iter().for_each(|message| eprint(printable(message)));
     eprint(format_args!("Recorded the known failures in {file}; review the change, and give each a reason"));
+    if let Some(search) = search {
+        eprint(search.describe());
+    }
     Ok(())
 }
 
@@ -91,9 +116,8 @@ fn update_known_failure_tables(
             continue;
         }
         // Keep a known failure that did not occur this time, because it may just be rare.
-        let removal_hint = if runs.is_none() { "; remove the entry if the bug is fixed" } else { "" };
-        change_messages
-            .push(format!("updated {cause} ({}{removal_hint})", pluralize(runs.unwrap_or(0), "run")));
+        let count = runs.map_or("0 runs; remove the entry if the bug is fixed".to_owned(), describe_runs);
+        change_messages.push(format!("updated {cause} ({count})"));
         set_frequency(table, frequency);
     }
     tables.retain(|table| {
@@ -113,7 +137,7 @@ fn update_known_failure_tables(
         table["reason"] = if reason.is_empty() { DEFAULT_REASON } else { &reason }.into();
         frequency_of(cause, runs).into_iter().for_each(|frequency| set_frequency(&mut table, frequency));
         tables.push(table);
-        change_messages.push(format!("added {cause} ({})", pluralize(runs, "run")));
+        change_messages.push(format!("added {cause} ({})", describe_runs(runs)));
     }
     // Comments at the end of the file belong to the table above them, so keep them above the appended
     // tables.
@@ -126,6 +150,11 @@ fn update_known_failure_tables(
     let new_text = document.to_string().replace("\r\n", "\n");
     let new_text = if text_without_bom.contains("\r\n") { new_text.replace('\n', "\r\n") } else { new_text };
     Ok((format!("{}{new_text}", &text[..text.len() - text_without_bom.len()]), change_messages))
+}
+
+/// Describes how often a cause that has occurred did so in the test itself.
+fn describe_runs(runs: u64) -> String {
+    if runs == 0 { "only with other seeds".to_owned() } else { pluralize(runs, "run") }
 }
 
 /// Collects the comments in and around an inline `known_failure = [...]` list, which would be lost

@@ -5,11 +5,12 @@ mod baseline;
 mod budget;
 mod gaps;
 mod known_failures;
+mod rare_causes;
 
 use crate::args::{GlobalArgs, TestArgs};
 use crate::campaign::cluster::build_jobs;
 use crate::campaign::component::ComponentPart;
-use crate::campaign::engine::Campaign;
+use crate::campaign::engine::{Campaign, fuzz_options};
 use crate::campaign::part::Part;
 use crate::campaign::retry::regressions::{RegressionTarget, save_regressions};
 use crate::campaign::scope::{Scope, names_raft, reject_cluster_options};
@@ -23,6 +24,7 @@ use crate::input::batches::{PreparedScenario, load_scenarios, prepare_scenarios,
 use crate::input::load::LoadedScenario;
 use crate::input::overrides::uses_default_config;
 use crate::input::systems::select_system;
+use crate::output::capsule_store::file_name;
 use crate::output::eprint;
 use crate::project::Project;
 use crate::project::discover::runner_of;
@@ -112,7 +114,8 @@ pub(crate) fn test(
         [&mut regressions as &mut dyn Part].into_iter().chain(parts.iter_mut().map(|part| part as _));
     campaign.run(first_parts.collect(), |report| {
         if let Some(project) = project.filter(|_| test_args.record_known_failures) {
-            record_known_failures(report, project, global_args.test_name.as_deref())?;
+            let jobs = build_jobs(&rows, &test_args.folder.report_dir);
+            record_known_failures(report, project, jobs, fuzz_options(&fuzz_args), global_args, stop_flag)?;
         }
         save_regressions(report, global_args)?;
         baseline.save(report)
@@ -353,7 +356,7 @@ fn check_name_filters(test_args: &TestArgs, scenarios: &[LoadedScenario]) -> Res
     let names = || {
         scenarios
             .iter()
-            .map(|scenario| scenario.name.clone())
+            .flat_map(|scenario| [scenario.name.clone(), file_name(&scenario.file)])
             .chain(SUITE_SCENARIOS.iter().chain(BASELINE_SCENARIOS).map(SuiteScenario::qualified_name))
             .chain(ComponentScenario::all().map(|scenario| scenario.name().to_owned()))
     };
@@ -436,7 +439,10 @@ fn filter_scenarios(
         );
     }
     let total_count = rows.len() + unloaded_scenario_count;
-    rows.retain(|row| test_args.selects(&row.scenario_info.name));
+    rows.retain(|row| {
+        let scenario = &row.scenario_info;
+        test_args.selects(&scenario.name) || test_args.selects(&file_name(&scenario.file))
+    });
     if rows.len() < total_count {
         suite.filter((total_count - rows.len()) as u64);
     }

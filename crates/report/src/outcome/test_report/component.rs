@@ -2,6 +2,7 @@
 //! whether that is enough to pass.
 
 use crate::outcome::failure_items::FailureItem;
+use crate::outcome::test_report::frequency::SUITE_VERSION;
 use crate::outcome::test_report::parts::{Label, Part, PartRuns};
 use crate::outcome::test_report::{Status, TestReport};
 use crate::sections::component::{component_failure_name, detail_lines, distinct_failures, rerun_command};
@@ -51,7 +52,7 @@ impl ComponentReportExt for TestReport {
                 .filter(|results| !results.scenarios.is_empty())
                 .and_then(|results| Some(FailureFrequency::new(runs, results.budget?))),
             None => self.suite.as_ref().filter(|_| !self.record.timed).map(|suite| {
-                FailureFrequency::new(runs, suite.budget()).with_suite_version(self.program_suite_version())
+                FailureFrequency::new(runs, suite.budget()).with_suite_version(Some(SUITE_VERSION))
             }),
         }
     }

@@ -17,6 +17,9 @@ use whitewater_check::property::{Property, PropertyClass};
 /// The maximum number of suggested `[[known_failure]]` entries printed without `-v`.
 const MAX_SUGGESTED_KNOWN_FAILURES: usize = 10;
 
+/// A failure that was recorded in fewer runs is often absent by chance.
+const MIN_RUNS_TO_EXPECT: u64 = 3;
+
 /// An entry of the known-failure list, and the number of runs that matched it, for the JSON report.
 #[derive(Debug, Serialize)]
 pub(super) struct KnownFailureResult {
@@ -181,6 +184,7 @@ impl TestReport {
         ]
         .into_iter()
         .flatten()
+        .chain(self.outdated_known_failure_details())
     }
 
     pub(super) fn exemption_notes(&self) -> Vec<String> {
@@ -216,8 +220,9 @@ impl TestReport {
                     "was not counted, because only regressions ran".to_owned()
                 }
                 None if self.assigned_shard != Shard::WHOLE => "did not occur in this shard".to_owned(),
-                // A few runs, or those of another part, say nothing about whether the bug is fixed.
+                // A few runs, or those of another part, say nothing about whether the bug is fixed. Nor does a rare bug's absence.
                 None if self.frequency_of(&known.cause, 0).is_none()
+                    || known.recorded.is_some_and(|recorded| recorded.runs < MIN_RUNS_TO_EXPECT)
                     || !self.has_counted_all_runs(&known.cause) =>
                 {
                     uncounted.push(known);
@@ -236,7 +241,7 @@ impl TestReport {
             )),
         });
         notes.extend(self.missing_run_limit_note());
-        notes.extend(self.outdated_frequency_note());
+        notes.extend(self.outdated_known_failure_notes());
         notes
     }
 

@@ -10,7 +10,8 @@ use crate::outcome::test_report::{Status, TestReport};
 use crate::sections::headline::{Severity, detail_line, fail_line, replay_line};
 use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::StyledText;
-use whitewater_check::exemptions::{FailureFrequency, KnownFailure};
+use whitewater_check::exemptions::{Cause, FailureFrequency, KnownFailure};
+use whitewater_components::internal::kind_of_cause;
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 
 /// The lower bound on the step budget (total simulation steps) in `max_matching_runs`. Every
@@ -18,12 +19,31 @@ use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 /// runs.
 const MIN_STEP_BUDGET: u64 = 900_000;
 
-/// Raise this when a change of the suite makes failures of external programs more frequent within the same budget.
-const PROGRAM_SUITE_VERSION: u64 = 3;
+/// The version of the suite and of the checks. A test says when to raise it.
+pub const SUITE_VERSION: u64 = 4;
 
-/// By how much a failure may be more frequent than it was in an earlier version of the suite, whose runs were
-/// fewer and longer.
+/// Before this version, the suite for external programs had fewer and longer runs, and so counted up to this many times
+/// fewer failures.
+const FIRST_VERSION_WITH_SHORT_RUNS: u64 = 3;
 const OUTDATED_FREQUENCY_FACTOR: u64 = 10;
+
+/// The words in a cause that only newer checks report, each with the first version of the suite that had those checks for certain.
+const NEWER_NAMES: [(u64, &[&str]); 1] = [(
+    4,
+    &[
+        "SentWithoutLeading",
+        "SentBeyondLog",
+        "KeptOnDisk",
+        "StoredStaleEntries",
+        "AcknowledgedStaleRequest",
+        "StoodAsLeader",
+        "StoodSoon",
+        "FellSilent",
+        "StoodAfterSilence",
+        "StoodWithLog",
+        "VotedWithLog",
+    ],
+)];
 
 /// Returns the maximum number of runs that may match a known failure in a suite with this budget.
 ///
@@ -53,6 +73,20 @@ pub(super) fn max_matching_runs(recorded_frequency: FailureFrequency, step_budge
     u64::try_from(limit / MILLIRUNS_PER_RUN).unwrap_or(u64::MAX)
 }
 
+/// The first version of the suite in which a failure could have this cause.
+fn first_suite_version(cause: &Cause) -> u64 {
+    let has_any = |names: &[&str]| cause.text().split([' ', '(']).any(|word| names.contains(&word));
+    NEWER_NAMES.iter().filter(|(_, names)| has_any(names)).map(|(version, _)| *version).max().unwrap_or(1)
+}
+
+/// The version of the suite that counted a cluster's known failure, if any did.
+fn counted_in_suite(known: &KnownFailure) -> Option<u64> {
+    known
+        .recorded
+        .filter(|_| kind_of_cause(&known.cause).is_none())
+        .map(|recorded| recorded.suite_version.unwrap_or(1))
+}
+
 impl TestReport {
     /// Returns how many runs may match a known failure before the command fails. `None` if the project
     /// file records no frequency for it, or if the command is not `whitewater test`.
@@ -60,36 +94,73 @@ impl TestReport {
         // No limit applies while known failures are being recorded: the new counts replace the old.
         let current = self.frequency_of(&known.cause, 0).filter(|_| !self.exemptions.accepts_all_causes())?;
         let mut recorded = known.recorded?;
-        if self.has_outdated_frequency(known) {
+        if self.was_counted_in_long_runs(known) {
             recorded.runs = recorded.runs.max(1).saturating_mul(OUTDATED_FREQUENCY_FACTOR);
         }
         Some(max_matching_runs(recorded, current.budget))
     }
 
-    /// The version of the suite, if it has run on an external program.
-    pub(super) fn program_suite_version(&self) -> Option<u64> {
-        let subject = self.record.subjects.first()?;
-        let system =
-            subject.asked.overrides.system.clone().unwrap_or_else(|| subject.scenario.plan(1).system.name);
-        (system == EXTERNAL_SYSTEM).then_some(PROGRAM_SUITE_VERSION)
+    fn was_counted_in_long_runs(&self, known: &KnownFailure) -> bool {
+        let is_program = self.record.subjects.first().is_some_and(|subject| {
+            let system = subject.asked.overrides.system.clone();
+            system.unwrap_or_else(|| subject.scenario.plan(1).system.name) == EXTERNAL_SYSTEM
+        });
+        is_program && counted_in_suite(known).is_some_and(|version| version < FIRST_VERSION_WITH_SHORT_RUNS)
     }
 
-    fn has_outdated_frequency(&self, known: &KnownFailure) -> bool {
-        let frequencies = known.recorded.zip(self.frequency_of(&known.cause, 0));
-        frequencies.is_some_and(|(recorded, current)| recorded.suite_version < current.suite_version)
+    /// The known failures that were counted in another version of the suite. Only `test` uses the counts, unless it records them.
+    fn stale_known_failures(&self) -> Vec<&KnownFailure> {
+        let uses_counts =
+            (self.suite.is_some() || self.regressions.is_some()) && !self.exemptions.accepts_all_causes();
+        let is_stale =
+            |known: &&KnownFailure| counted_in_suite(known).is_some_and(|version| version != SUITE_VERSION);
+        self.known_failures().into_iter().filter(|known| uses_counts && is_stale(known)).collect()
     }
 
-    /// Returns a warning about the known failures that were counted in an earlier version of the suite.
-    pub(super) fn outdated_frequency_note(&self) -> Option<String> {
-        let count =
-            self.known_failures().into_iter().filter(|known| self.has_outdated_frequency(known)).count();
-        (count > 0 && !self.exemptions.accepts_all_causes()).then(|| {
+    /// The new causes that no check could report when the known failures were listed.
+    fn causes_of_newer_checks(&self) -> Vec<&Cause> {
+        let min_version = |known: &KnownFailure| {
+            counted_in_suite(known).unwrap_or(1).max(first_suite_version(&known.cause))
+        };
+        let Some(version) = self.known_failures().into_iter().map(min_version).max() else {
+            return Vec::new();
+        };
+        self.causes.new.keys().filter(|cause| first_suite_version(cause) > version).collect()
+    }
+
+    /// Notes on known failures that an upgrade has outdated.
+    pub(super) fn outdated_known_failure_notes(&self) -> Vec<String> {
+        let command = self.record_command("--record-known-failures");
+        let describe_cause = |cause: &Cause| {
             format!(
-                "an earlier suite counted {}, so {OUTDATED_FREQUENCY_FACTOR} times as many runs may match; run \
-                 `{}`",
-                pluralize(count as u64, "known failure"), self.record_command("--record-known-failures")
+                "the check behind `{}` is newer than your known failures, so the bug may be an old one; if so, run `{command}`",
+                printable(&cause.to_string())
             )
-        })
+        };
+        let mut notes = Vec::from_iter(self.causes_of_newer_checks().into_iter().map(describe_cause));
+        let stale = self.stale_known_failures();
+        if !stale.is_empty() {
+            let effect = if stale.iter().any(|known| self.was_counted_in_long_runs(known)) {
+                format!("up to {OUTDATED_FREQUENCY_FACTOR} times as many runs may match")
+            } else {
+                "the limits may be wrong".to_owned()
+            };
+            let count = pluralize(stale.len() as u64, "known failure");
+            notes.push(format!("another version of the suite counted {count}, so {effect}; run `{command}`"));
+        }
+        notes
+    }
+
+    /// The same in short, for the result line.
+    pub(super) fn outdated_known_failure_details(&self) -> impl Iterator<Item = String> {
+        let newer_count = self.causes_of_newer_checks().len() as u64;
+        let stale_count = self.stale_known_failures().len() as u64;
+        let newer = (newer_count > 0).then(|| {
+            format!("{} from a check newer than the known failures", pluralize(newer_count, "cause"))
+        });
+        let stale =
+            (stale_count > 0).then(|| format!("stale counts in {}", pluralize(stale_count, "known failure")));
+        newer.into_iter().chain(stale)
     }
 
     /// Returns the known failures that matched significantly more runs than were recorded.

@@ -7,7 +7,7 @@ mod baseline;
 pub(crate) mod component;
 pub(crate) mod conclusion;
 mod exemptions;
-mod frequency;
+pub(crate) mod frequency;
 mod observed;
 mod parts;
 mod problems;

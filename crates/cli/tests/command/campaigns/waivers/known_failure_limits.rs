@@ -5,6 +5,7 @@ use super::{assert_contains, assert_exit, text_after_prefix};
 use crate::common::temp_dir_with;
 use std::fs;
 use std::path::Path;
+use whitewater_report::internal::SUITE_VERSION;
 
 const TEST_COMMAND: &str = "test --budget 100000 --no-shrink";
 
@@ -86,6 +87,46 @@ fn rerecording_a_known_failure_keeps_its_user_written_reason() {
         "cause = \"no leader; votes are refused\"\nreason = \"votes only once\"",
     );
     assert!(!read_project_file(&folder).contains("suite-small"));
+}
+
+#[test]
+fn entries_of_another_version_are_named_in_every_run() {
+    let entry = "system = 'whitewater'\n[[known_failure]]\nproperty = 'leader_completeness'\nreason = 'r'\n\
+                 cause = 'CommittedIn + LeadsWithout on RequestVote reply'\nruns = 1\nbudget = 9\n";
+    for (suite, is_stale, is_older) in [(3, true, true), (SUITE_VERSION, false, false), (99, true, false)] {
+        let folder =
+            temp_dir_with("known-versions", &[("whitewater.toml", &format!("{entry}suite = {suite}"))]);
+        for command in ["test -k first-leader --for 1s", "test -k first-leader --budget 1"] {
+            let text = assert_exit(0, &folder, command);
+            assert_eq!(text.contains("; stale counts in 1 known failure"), is_stale, "{text}");
+            assert_eq!(
+                text.contains("may be wrong; run `whitewater test --record-known-failures`"),
+                is_stale,
+                "{text}"
+            );
+        }
+        let text = assert_exit(
+            1,
+            &folder,
+            "fuzz campaign/small --seeds 4 --bug votes-without-log-check --no-shrink",
+        );
+        assert_eq!(text.contains("on RequestVote` is newer than your known failures"), is_older, "{text}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn recording_lists_causes_that_only_other_seeds_have() {
+    let folder = temp_dir_with("known-rare", &[("whitewater.toml", "system = 'whitewater'\n")]);
+    let text = assert_exit(0, &folder, &format!("{TEST_COMMAND} --bug forgets-vote --record-known-failures"));
+    assert_contains(&text, "% of tests with other seeds");
+    let rare =
+        text.lines().find_map(|line| line.strip_prefix("added ")?.strip_suffix(" (only with other seeds)"));
+    let (_, cause) = rare.and_then(|rare| rare.split_once(": ")).unwrap_or_else(|| panic!("{text}"));
+    assert_contains(
+        &read_project_file(&folder),
+        &format!("cause = \"{cause}\"\nreason = \"not fixed yet\"\nruns = 0\n"),
+    );
 }
 
 #[test]
