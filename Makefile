@@ -109,7 +109,7 @@ test-campaigns: build-tests ## every planted bug, and many seeds of every scenar
 test-variants: ## correct variants of Raft on more seeds; VARIANT_SEEDS sets how many
 	$(STEP) variants $(CARGO_TEST) --test simulations correct_variants
 test-generated: ## many generated scenarios; FIRST_SCENARIO selects other ones
-	$(STEP) 'agreement of the commands' env SCENARIOS=$(call size,60,1000) $(CARGO_TEST) --test command agreement:: -- --nocapture
+	$(STEP) 'agreement of the commands' env SCENARIOS=$(call size,60,1000) $(CARGO_TEST) --test command agreement:: -- --nocapture --include-ignored
 	$(STEP) 'generated scenarios' env SCENARIOS=$(call size,2000,50000) $(CARGO_TEST) --test generated -- --nocapture
 test-mutants: build-tests ## a sample of the C example's mutants; each must fail, get a note, or be listed as correct
 	$(STEP) mutants $(call with,python3,mutants) python3 crates/bench/benches/mutants $(TESTED) --sample $(call size,20,4)

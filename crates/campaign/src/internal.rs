@@ -1,6 +1,7 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
 pub use crate::explained_run::{ExplainedRun, RunOutput};
+pub use crate::fault_model::within_fault_model;
 pub use crate::kit_choices::{KIT_CHOICES, with_options};
 pub use crate::recording::lean::{RecordedDetail, record_lean};
 pub use crate::recording::window::{MAX_EVENTS_RECORDED_WHOLE, Omitted, record_window};

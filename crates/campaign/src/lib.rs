@@ -32,6 +32,7 @@ mod explained_run;
 mod explanation;
 pub mod explore;
 mod failures;
+mod fault_model;
 #[doc(hidden)]
 pub mod internal;
 mod jobs;

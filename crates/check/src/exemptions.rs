@@ -5,6 +5,7 @@
 
 pub use crate::cause::Cause;
 
+use crate::finding::Finding;
 use crate::property::Property;
 use std::fmt;
 
@@ -109,7 +110,7 @@ pub struct FailureFrequency {
     pub runs: u64,
     /// The total number of simulation steps that the test suite was allowed when `runs` was counted.
     pub budget: u64,
-    /// The version of the suite for external programs in which `runs` was counted; `None` for the first.
+    /// The version of the suite in which `runs` was counted; `None` for the first.
     pub suite_version: Option<u64>,
 }
 
@@ -219,6 +220,7 @@ pub struct Exemptions {
     known_failures: Vec<KnownFailure>,
     known_failures_disabled: bool,
     accepts_all_causes: bool,
+    saved_stall: Option<Finding>,
 }
 
 impl Exemptions {
@@ -234,7 +236,7 @@ impl Exemptions {
         waivers.dedup_by_key(|waiver| waiver.property);
         known_failures.sort();
         known_failures.dedup_by(|a, b| a.cause == b.cause);
-        Self { waivers, known_failures, known_failures_disabled: false, accepts_all_causes: false }
+        Self { waivers, known_failures, ..Self::default() }
     }
 
     /// Returns the waivers and known failures of both `self` and `other`.
@@ -243,7 +245,8 @@ impl Exemptions {
         let merged = Self::new(
             self.waivers.iter().chain(&other.waivers).cloned(),
             self.known_failures.iter().chain(&other.known_failures).cloned(),
-        );
+        )
+        .with_saved_stall(self.saved_stall().or(other.saved_stall()).cloned());
         let accepts_all_causes = self.accepts_all_causes || other.accepts_all_causes;
         if self.known_failures_disabled || other.known_failures_disabled {
             merged.without_known_failures()
@@ -271,7 +274,26 @@ impl Exemptions {
     /// union with the result.
     #[must_use]
     pub fn without_known_failures(&self) -> Self {
-        Self { known_failures_disabled: true, ..Self::new(self.waivers.clone(), []) }
+        Self {
+            known_failures: Vec::new(),
+            known_failures_disabled: true,
+            accepts_all_causes: false,
+            ..self.clone()
+        }
+    }
+
+    /// Sets the stall that an earlier run has saved. If it recurs, no fault excuses it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_saved_stall(self, saved_stall: Option<Finding>) -> Self {
+        Self { saved_stall, ..self }
+    }
+
+    /// See [`Exemptions::with_saved_stall`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn saved_stall(&self) -> Option<&Finding> {
+        self.saved_stall.as_ref()
     }
 
     /// Returns true if known failures are turned off.

@@ -1,6 +1,6 @@
 """Checks that regression tests survive unrelated edits of raft.py, and pass once the bug is fixed.
 
-For each bug, `whitewater test` saves its first failure in `suite/small`. After each harmless edit,
+For each bug, `whitewater test` saves its first failure in the scenarios with a given word. After each harmless edit,
 `whitewater test --regressions` must still fail. With the same edit and without the bug, it must pass.
 """
 
@@ -24,6 +24,7 @@ class Edit(NamedTuple):
     name: str
     old: str
     new: str
+    scenarios: str = "small"
 
     def apply(self, source: str) -> str:
         if self.old not in source:
@@ -48,6 +49,8 @@ BUGS = [
     Edit("no heartbeat timer", "        self.set_interval_timer(self.heartbeat)\n", ""),
     Edit("votes twice", " and self.vote in (None, sender)", ""),
     Edit("previous term not checked", "self.term_at(prev_log_index) != prev_log_term", "False"),
+    Edit("entries not synced", "                break\n        self.sync()\n", "                break\n"),
+    Edit("snapshot clears the log", "self.entries_from(prev_log_index + 1) if has_last else []", "[]", "suite/"),
 ]
 
 HARMLESS = [
@@ -98,7 +101,7 @@ def check(whitewater: Path, correct: str, bug: Edit, edits: list[Edit], *options
             results = json.loads(ended.stdout)["regressions"]["results"]
             return ended.returncode, [result["evidence"] for result in results if result["status"] == "failed"]
 
-        if test(bug.apply(correct), "--fail-fast", "--only", "small", *options)[0] == 0:
+        if test(bug.apply(correct), "--fail-fast", "--only", bug.scenarios, *options)[0] == 0:
             sys.exit(f"{bug.name}: `whitewater test` does not find the bug")
         for file in (folder / "whitewater-regressions").iterdir():
             if any(path in file.read_text(encoding="utf-8") for path in (name, sys.executable)):
@@ -117,7 +120,7 @@ def check(whitewater: Path, correct: str, bug: Edit, edits: list[Edit], *options
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("whitewater", type=Path, help="the path of the whitewater command")
-    parser.add_argument("--sample", action="store_true", help="check one of the forty cases, without shrinking")
+    parser.add_argument("--sample", action="store_true", help="check one of the fifty cases, without shrinking")
     arguments = parser.parse_args()
     whitewater = arguments.whitewater.resolve()
     correct = (HERE / "raft.py").read_text(encoding="utf-8")
@@ -133,7 +136,7 @@ def main() -> int:
     failing = sum(result.still_fails for result in results)
     passing = sum(result.passes_when_fixed for result in results)
     print(f"{failing} of {len(results)} still fail after a harmless edit; {passing} pass after the fix")
-    return 0 if failing * 40 >= len(results) * 39 and passing == len(results) else 1
+    return 0 if failing == passing == len(results) else 1
 
 
 if __name__ == "__main__":

@@ -24,6 +24,7 @@ pub use crate::model::measure::catalog::{
 };
 pub use crate::model::measure::landmarks::{LimitCount, landmarks_of, track_bound, with_landmarks};
 pub use crate::predicate::parse::join_with_or;
+pub use crate::scenario::digest::{add_source_digest, source_digest, with_source};
 pub use crate::scenario::from_plan::from_plan;
 pub use crate::scenario::overrides::VARIANT_PATH;
 pub use crate::scenario::parse::is_too_large;

@@ -9,7 +9,7 @@ use crate::shrink::ShrinkResult;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
-use whitewater_scenario::internal::retain_claims;
+use whitewater_scenario::internal::{add_source_digest, retain_claims};
 use whitewater_scenario::ladder::encode;
 use whitewater_scenario::plan::{LinkPlan, NetworkPlan, Plan};
 use whitewater_scenario::scenario::Scenario;
@@ -40,15 +40,10 @@ pub fn capsule(
         let is_open =
             |key: String| verdict.expected.iter().any(|result| result.over_seeds && result.what == key);
         retain_claims(&mut plan, |claim| !is_open(claim_key(claim)));
-        return add_schema_path(
-            Scenario::format_plan_with(
-                &plan,
-                Some(&failure_record),
-                batch.scenario.about(),
-                batch.scenario.exemptions(),
-            ),
-            schema_path,
-        );
+        let scenario = batch.scenario;
+        let text =
+            Scenario::format_plan_with(&plan, Some(&failure_record), scenario.about(), scenario.exemptions());
+        return add_schema_path(add_source_digest(text, scenario), schema_path);
     }
     replace_schema_path(batch.scenario.resolved_text(plan, Some(&failure_record)), schema_path)
 }

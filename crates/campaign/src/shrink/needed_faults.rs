@@ -1,5 +1,6 @@
 //! Proves that every remaining fault is needed, by removing each in turn and rerunning the plan.
 
+use crate::fault_model::{RESTRICTIONS, without_jumps};
 use crate::jobs::batch::Batch;
 use crate::kit_choices::{KIT_CHOICES, with_options};
 use crate::shrink::candidate::{CandidateResult, TargetFailure, is_fault};
@@ -7,7 +8,7 @@ use crate::shrink::pool::new_runner;
 use crate::shrink::simplify::default_setting_restorers;
 use crate::shrink::{Candidate, FailingCase, Shrinker};
 use whitewater_check::exemptions::Exemptions;
-use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Plan};
+use whitewater_scenario::plan::{CrashMode, DiskPlan, EXTERNAL_SYSTEM, Plan};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::run::Settings;
 
@@ -19,9 +20,10 @@ const MAX_EVENTS_PER_RERUN: u64 = 300_000;
 const BASE_FAULT_CHECK_WORK: u64 = 40_000;
 const FAULT_CHECK_WORK_DIVISOR: u64 = 8;
 
-/// Turning off a kit's choice shifts the schedule, so several seeds are tried without it, within this many events.
-const MAX_SEEDS_WITHOUT_CHOICE: u64 = 12;
+/// Removing a kit's choice or a kind of fault shifts the schedule, so several seeds are tried without it, within this many events.
+const MAX_SEEDS_PER_CHANGE: u64 = 12;
 const EVENTS_PER_CHOICE: u64 = 4_000;
+const EVENTS_PER_RESTRICTION: u64 = 40_000;
 
 /// A failing plan whose faults were each checked for being needed to reproduce the failure.
 #[derive(Clone, Debug)]
@@ -129,8 +131,9 @@ impl Shrinker<'_> {
                 None => self.target_failure.settings.has_partial_writes = true,
             }
         }
-        // A slow program often reaches the time limit, so this ignores an abort. It then repeats the failure, which may
-        // be a hang, at most once for each choice of the kit.
+        // A slow program often reaches the time limit, so the rest ignores an abort. It then repeats the failure, which may
+        // be a hang, at most once for each kind of fault outside the fault model, and for each choice of the kit.
+        best_fault_checked = self.drop_faults_outside_model(best_fault_checked);
         if best_fault_checked.candidate.plan.system.name == EXTERNAL_SYSTEM {
             best_fault_checked = self.keep_needed_choices(best_fault_checked);
         }
@@ -139,27 +142,46 @@ impl Shrinker<'_> {
         best_fault_checked
     }
 
+    /// Removes each kind of fault outside the fault model, unless the failure does not recur without it.
+    fn drop_faults_outside_model(&mut self, mut best: FaultCheckedCandidate) -> FaultCheckedCandidate {
+        // As for any other fault, the violation may then come about through other events.
+        let cause_labels = self.target_failure.cause_labels.take();
+        for restrict in RESTRICTIONS.into_iter().chain([without_jumps as fn(&Plan) -> Plan]) {
+            let previous = &best.candidate;
+            let restricted = restrict(&previous.plan);
+            if restricted == previous.plan {
+                continue;
+            }
+            // A crash that kept some writes out of order may have kept none or all of those that matter.
+            let mut plans = vec![restricted.clone()];
+            if restricted.disk != previous.plan.disk {
+                plans.extend([CrashMode::Nothing, CrashMode::All].map(|crash_leaves| Plan {
+                    disk: DiskPlan { crash_leaves, ..restricted.disk.clone() },
+                    ..restricted.clone()
+                }));
+            }
+            let found =
+                plans.iter().find_map(|plan| self.find_failing_seed(plan, previous, EVENTS_PER_RESTRICTION));
+            if let Some(candidate) = found {
+                best = self.remove_unneeded_faults(candidate, BASE_FAULT_CHECK_WORK);
+            }
+        }
+        self.target_failure.cause_labels = cause_labels;
+        best
+    }
+
     /// Sets each choice of a kit to 0, or to 1 if the failure does not recur without it.
     fn keep_needed_choices(&mut self, mut best: FaultCheckedCandidate) -> FaultCheckedCandidate {
         let mut needed = Vec::new();
         for choice in KIT_CHOICES.iter().filter(|choice| choice.effect.is_some()) {
-            let (previous, runner) = (&best.candidate, &mut self.runner_pool);
+            let previous = &best.candidate;
             let plan = with_options(&previous.plan, [choice.name], 0);
             if previous.plan.system.options.get(choice.name) == Some(&0)
-                || runner.runner().refusal(&plan).is_some()
+                || self.runner_pool.runner().refusal(&plan).is_some()
             {
                 continue;
             }
-            let seed_count = EVENTS_PER_CHOICE / previous.failure_point.event_count.max(1);
-            let seed_count = seed_count.clamp(1, MAX_SEEDS_WITHOUT_CHOICE);
-            let without_choice = (0..seed_count).find_map(|offset| {
-                let plan = Plan { seed: plan.seed.wrapping_add(offset), ..plan.clone() };
-                let max_events = previous.failure_point.event_count * 2 + 100;
-                let failure_point =
-                    self.target_failure.run_candidate(runner.runner(), &plan, max_events).failure_point?;
-                Some(Candidate::new(plan, failure_point))
-            });
-            match without_choice {
+            match self.find_failing_seed(&plan, previous, EVENTS_PER_CHOICE) {
                 Some(candidate)
                     if (candidate.plan.seed, candidate.failure_point)
                         == (plan.seed, previous.failure_point) =>
@@ -173,6 +195,17 @@ impl Shrinker<'_> {
         }
         best.candidate.plan = with_options(&best.candidate.plan, needed, 1);
         best
+    }
+
+    /// Tries a few seeds of a changed copy of `previous`, starting with its own.
+    fn find_failing_seed(&mut self, plan: &Plan, previous: &Candidate, max_events: u64) -> Option<Candidate> {
+        let event_count = previous.failure_point.event_count;
+        (0..(max_events / event_count.max(1)).clamp(1, MAX_SEEDS_PER_CHANGE)).find_map(|offset| {
+            let plan = Plan { seed: plan.seed.wrapping_add(offset), ..plan.clone() };
+            let result =
+                self.target_failure.run_candidate(self.runner_pool.runner(), &plan, event_count * 2 + 100);
+            Some(Candidate::new(plan, result.failure_point?))
+        })
     }
 
     /// Returns `plan` as a checked candidate if it reproduces the failure at the same cost as `best`, and

@@ -361,7 +361,8 @@ impl Drop for RunnerPool<'_> {
 /// Creates a runner that applies the given waived properties and known failures.
 pub(super) fn new_runner(make_runner: RunnerFactory, exemptions: &Exemptions) -> Box<dyn Runner> {
     let mut runner = make_runner();
-    runner.exempt(exemptions);
+    // A smaller plan must not stall for a reason that has an excuse.
+    runner.exempt(&exemptions.clone().with_saved_stall(None));
     runner
 }
 

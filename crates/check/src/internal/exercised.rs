@@ -102,6 +102,12 @@ impl ExercisedChecks {
         self.0 & 1 << check as u32 != 0
     }
 
+    /// Returns true if a check of this property ran.
+    #[must_use]
+    pub fn covers(self, property: Property) -> bool {
+        OptionalCheck::NAMES_AND_PROPERTIES.into_iter().any(|row| row.2 == property && self.contains(row.0))
+    }
+
     /// Adds the checks that ran in other runs.
     pub fn merge(&mut self, other: Self) {
         self.0 |= other.0;

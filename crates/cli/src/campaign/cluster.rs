@@ -2,7 +2,7 @@
 
 use crate::campaign::files::CampaignFiles;
 use crate::campaign::part::{Part, PartContext};
-use crate::campaign::retry::attempts::default_plan;
+use crate::campaign::retry::origin::default_plan;
 use crate::campaign::shrink::shrink_failure_group;
 use crate::campaign::state::{CampaignState, ClusterEnd};
 use crate::campaign::watchdog::{WatchdogHooks, supervise};

@@ -11,7 +11,7 @@ use crate::suite;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use whitewater_scenario::internal::{ScenarioExt, parse_setting};
+use whitewater_scenario::internal::{ScenarioExt, parse_setting, with_source};
 use whitewater_scenario::scenario::setting::{Setting, takes_text};
 use whitewater_scenario::scenario::{Diagnostic, Scenario, Severity, top_level_fields};
 use whitewater_systems::SystemEntry;
@@ -125,6 +125,7 @@ impl ScenarioOverrides {
         }
         let skip_reason = adaptation.and_then(|adaptation| adaptation.skip_reason(&scenario));
         let program = self.args.project.as_ref().and_then(|project| project.program.clone());
+        let scenario = with_source(scenario, Some(text).filter(|_| !is_built_in), &self.args.settings);
         Ok((exemptions.apply_to_scenario(scenario).with_project_program(program), skip_reason))
     }
 

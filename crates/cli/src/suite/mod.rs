@@ -64,6 +64,9 @@ mod tests {
     use super::*;
     use serde_json::Value;
     use whitewater_campaign::support::unsupported_parts;
+    use whitewater_report::internal::SUITE_VERSION;
+    use whitewater_scenario::internal::{source_digest, with_source};
+    use whitewater_scenario::plan::EXTERNAL_SYSTEM;
     use whitewater_scenario::scenario::Scenario;
     use whitewater_sim::run::Settings;
     use whitewater_sim::verdict::Outcome;
@@ -78,6 +81,23 @@ mod tests {
                 assert_eq!(unsupported_parts(&scenario, system.runner), [], "{}: {text}", system.name);
             }
         }
+    }
+
+    #[test]
+    fn suite_version_changes_with_the_suite() {
+        let mut hasher = crc32fast::Hasher::new();
+        for scenario in SUITE_SCENARIOS {
+            let parsed = Scenario::parse(scenario.name(), scenario.text()).unwrap();
+            let parsed = with_source(parsed, Some(scenario.text()), &[]);
+            let shares = [SYSTEMS[0].name, EXTERNAL_SYSTEM]
+                .map(|system| (scenario.budget_share(system), scenario.estimated_steps(system)));
+            hasher.update(format!("{:?} {shares:?}", source_digest(&parsed)).as_bytes());
+        }
+        assert_eq!(
+            (SUITE_VERSION, hasher.finalize()),
+            (4, 3_578_122_449),
+            "the counts of known failures depend on the suite: raise SUITE_VERSION, and record the kits' lists again"
+        );
     }
 
     #[test]

@@ -6,8 +6,9 @@ use crate::syntax::json::Json;
 use schemars::JsonSchema;
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use std::fmt;
+use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
-use whitewater_check::types::Nanos;
+use whitewater_check::types::{At, Nanos};
 
 #[doc(hidden)]
 pub use crate::compat::scenario_capsule::*;
@@ -88,6 +89,17 @@ impl RecordedFailure {
     pub fn is_unmet_expectation(&self) -> bool {
         self.property == Property::Progress
             && self.facts.iter().any(|failure_detail| failure_detail.starts_with(Self::EXPECTATION_PREFIX))
+    }
+
+    /// The failure, if it is a stall.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn stall(&self) -> Option<Finding> {
+        let step = self.step.try_into().unwrap_or(u32::MAX);
+        let at = At { step, time: self.time.unwrap_or(0), ..At::default() };
+        let facts = self.facts.iter().map(|text| Fact::new(at, text.clone())).collect();
+        let is_stall = self.property == Property::Progress && !self.is_unmet_expectation();
+        is_stall.then_some(Finding { property: self.property, at, facts })
     }
 
     /// Serializes the failure as the `found` field of a capsule (a saved failing run).

@@ -173,6 +173,8 @@ pub(crate) struct ScenarioFile {
     /// unanswered, also in a history. All else is still checked. It has no effect without leases.
     #[serde(default)]
     pub(crate) allow_stale_reads: bool,
+    /// In the capsule of a missed expectation, a digest of the scenario's file and of `--set`. It shows whether those have been edited.
+    pub(crate) scenario_digest: Option<String>,
     /// A recorded failure. A scenario with this field is a capsule (a saved failing run).
     pub(crate) found: Option<RecordedFailure>,
 }

@@ -5,6 +5,7 @@
 //! one seed and returns the [`Plan`] that the simulator runs. One file can therefore describe a
 //! single run or a whole campaign.
 
+pub(crate) mod digest;
 mod entries;
 pub(crate) mod from_plan;
 pub(crate) mod overrides;
@@ -104,7 +105,8 @@ impl Scenario {
         let exemptions = Exemptions::new(
             file.waivers.iter().filter_map(|waiver| waiver.resolve().ok()),
             file.known_failures.iter().filter_map(|failure| failure.resolve().ok()),
-        );
+        )
+        .with_saved_stall(file.found.as_ref().and_then(RecordedFailure::stall));
         Ok(Self {
             file,
             text,

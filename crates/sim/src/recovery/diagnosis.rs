@@ -13,7 +13,7 @@ use crate::recovery::allowances::{
 use crate::recovery::skip_reasons::nodes_ignoring_candidates;
 use crate::recovery::stage::RecoveryStage;
 use crate::recovery::stall::Stall;
-use crate::recovery::stall_text::{IGNORED_VOTES, UNACKNOWLEDGED_WINNER};
+use crate::recovery::stall_text::{FAILED_CONTROL, IGNORED_VOTES, UNACKNOWLEDGED_WINNER, is_same_stall};
 use crate::recovery::{CheckVariant, Recovery};
 use crate::verdict::RecoveryOutcome;
 use crate::view::ClusterView;
@@ -82,6 +82,18 @@ impl Recovery {
         }
     }
 
+    /// Returns the reason why the stage or the probe that has timed out could not pass. A saved stall has none.
+    pub(super) fn find_excuse(&self, view: &ClusterView<'_>) -> Option<String> {
+        self.find_liveness_skip_reason(view).filter(|_| !self.is_saved_stall(view))
+    }
+
+    pub(super) fn is_saved_stall(&self, view: &ClusterView<'_>) -> bool {
+        // The saved run may have had an excuse for an earlier stage.
+        self.saved_stall.as_ref().is_some_and(|saved| {
+            view.environment.now > saved.at.time && is_same_stall(saved, &self.liveness_violation(view))
+        })
+    }
+
     /// The violation's text says how long the check waited, what blocked recovery, and which quorum was available.
     fn liveness_violation(&self, view: &ClusterView<'_>) -> Finding {
         // If the simulator's retry of an unfinished request (a probe) failed, report that failure instead.
@@ -90,12 +102,11 @@ impl Recovery {
         }
         let at = self.stage_start;
         let wait_duration_text = format_duration(view.environment.now - at.time);
-        let control_text =
-            self.testable_excuse_at.filter(|_| self.variant == CheckVariant::EndsFiltersAndDrifts).map(|time| {
-                format!(
-                    "; no standing message filter or `drift` excuses that, because the check ended them at {}",
-                    format_duration(time)
-                )
+        let control_text = self
+            .testable_excuse_at
+            .filter(|_| self.variant == CheckVariant::EndsFiltersAndDrifts)
+            .map(|time| {
+                format!("; {FAILED_CONTROL}, because the check ended them at {}", format_duration(time))
             });
         let text = format!(
             "{} within {wait_duration_text}: {}, {}{}",

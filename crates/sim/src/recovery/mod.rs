@@ -58,6 +58,7 @@ use crate::recovery::probes::LivenessProbeState;
 use crate::recovery::stage::RecoveryStage;
 use crate::verdict::RecoveryOutcome;
 use crate::view::ClusterView;
+use whitewater_check::finding::Finding;
 use whitewater_check::types::{At, Command, Nanos, NodeId, Term};
 use whitewater_scenario::draws::{KeyGenerator, KeyPurpose};
 use whitewater_scenario::internal::{chaos_actions, timeline_actions};
@@ -83,6 +84,8 @@ pub(crate) enum CheckVariant {
 #[derive(Debug, Default)]
 pub(crate) struct Recovery {
     variant: CheckVariant,
+    /// The stall of a capsule. It had no excuse when it was saved, and so gets none now.
+    saved_stall: Option<Finding>,
     /// When a standing message filter or `drift` first seemed to explain a stall.
     pub(crate) testable_excuse_at: Option<Nanos>,
     /// The highest durable term of any node when the recovery phase began.
@@ -115,8 +118,8 @@ pub(crate) struct Recovery {
 }
 
 impl Recovery {
-    pub(crate) fn new(variant: CheckVariant) -> Self {
-        Self { variant, ..Self::default() }
+    pub(crate) fn new(variant: CheckVariant, saved_stall: Option<Finding>) -> Self {
+        Self { variant, saved_stall, ..Self::default() }
     }
 
     /// Begins the first stage, and brings a quorum back.
@@ -150,7 +153,7 @@ impl Recovery {
             if self.stage_repeat_count < MAX_STAGE_REPEATS && self.new_leader_needs_write(view) {
                 self.stage_repeat_count += 1;
                 self.repeat_stage(cluster);
-            } else if let Some(reason) = self.find_liveness_skip_reason(view) {
+            } else if let Some(reason) = self.find_excuse(view) {
                 if self.testable_excuse_at.is_none() && self.has_testable_excuse(view) {
                     self.testable_excuse_at = Some(view.environment.now);
                     if self.variant == CheckVariant::EndsFiltersAndDrifts {
@@ -214,7 +217,7 @@ impl Recovery {
     /// Ends the recovery phase, because the cluster did not recover or serve a retried request in time.
     fn fail_stage(&mut self, view: &ClusterView<'_>) {
         // A timeout is a liveness violation only if no injected fault explains it.
-        let reason = self.find_liveness_skip_reason(view);
+        let reason = self.find_excuse(view);
         self.outcome =
             Some(if reason.is_some() { RecoveryOutcome::Impossible } else { RecoveryOutcome::Stalled });
         self.excuse = self.excuse.take().or(reason);

@@ -27,6 +27,19 @@ pub(super) const UNACKNOWLEDGED_WINNER: &str =
 
 pub(super) const IGNORED_VOTES: &str = "vote requests are ignored by";
 
+pub(super) const FAILED_CONTROL: &str = "no standing message filter or `drift` excuses that";
+
+/// Returns true if `found` is the stall that an earlier run has saved. An edit of the system changes its numbers, and
+/// another release may change its words.
+pub(super) fn is_same_stall(saved: &Finding, found: &Finding) -> bool {
+    let (Some(saved_fact), Some(fact)) = (saved.facts.first(), found.facts.first()) else { return true };
+    let without_numbers = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "");
+    // A control run repeats its stage at the step at which the usual run begins the next one.
+    let is_same_stage = saved.at.step == found.at.step
+        && saved_fact.text.contains(FAILED_CONTROL) == fact.text.contains(FAILED_CONTROL);
+    is_same_stage || without_numbers(&saved_fact.text) == without_numbers(&fact.text)
+}
+
 /// Returns true if `text` describes a stall in which a leader that cannot commit is kept, or is elected again.
 #[must_use]
 pub fn keeps_useless_leader(text: &str) -> bool {

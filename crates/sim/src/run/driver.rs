@@ -11,7 +11,7 @@ use crate::run::window::WindowKeeper;
 use crate::run::{RunMonitor, Settings};
 use crate::world::faults::lifetime;
 use crate::world::{DriverEvent, World};
-use whitewater_check::finding::Findings;
+use whitewater_check::finding::{Finding, Findings};
 
 /// The number of events after which a run forgets old history, checks its memory and reports its progress.
 const EVENTS_PER_UPKEEP: u64 = 1 << 12;
@@ -24,6 +24,7 @@ pub(super) struct OutOfMemory;
 pub(super) struct Driver {
     has_fault_phase_ended: bool,
     check_variant: CheckVariant,
+    saved_stall: Option<Finding>,
     /// `None` during the fault phase, and in a scenario without a recovery check.
     pub(super) recovery: Option<Recovery>,
     /// The last result of [`event_limit`], which never falls.
@@ -33,8 +34,12 @@ pub(super) struct Driver {
 }
 
 impl Driver {
-    pub(super) fn new(window: Option<WindowKeeper>, check_variant: CheckVariant) -> Self {
-        Self { window, check_variant, ..Self::default() }
+    pub(super) fn new(
+        window: Option<WindowKeeper>,
+        check_variant: CheckVariant,
+        saved_stall: Option<Finding>,
+    ) -> Self {
+        Self { window, check_variant, saved_stall, ..Self::default() }
     }
 
     pub(super) fn run<S: System>(
@@ -111,7 +116,8 @@ impl Driver {
                     world.begin_recovery_phase();
                     let stalled_since = world.monitors.capacity.stalled_since;
                     let suspects = Suspects { stalled_since, ..world.monitors.lag.suspects };
-                    self.recovery.insert(Recovery::new(self.check_variant)).begin(world, suspects);
+                    let recovery = Recovery::new(self.check_variant, self.saved_stall.take());
+                    self.recovery.insert(recovery).begin(world, suspects);
                 }
             }
             (DriverEvent::Timer, Some(recovery)) => recovery.on_timer(world),

@@ -472,7 +472,8 @@ impl<S: System> Simulation<S> {
         let needs_coverage_counts = plan.waits_for_coverage_marker();
         let mut world = World::new(systems, plan, self.reusable_buffers.take());
         set_up_checks(&mut world, settings.checks || needs_coverage_counts, exemptions);
-        let mut driver = Driver::new(self.prepare_recording(&mut world, settings, observer, window), variant);
+        let window = self.prepare_recording(&mut world, settings, observer, window);
+        let mut driver = Driver::new(window, variant, exemptions.saved_stall().cloned());
         // A panic in the system under test is a result of the run, not a reason to abort the campaign.
         let monitor = self.monitor.as_deref();
         let result_or_panic =

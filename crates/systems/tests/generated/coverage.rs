@@ -11,7 +11,7 @@ use whitewater_scenario::scenario::schema;
 /// The beginnings of the names that are not generated, each with the reason.
 const EXCLUDED: [(&[&str], &str); 6] = [
     (
-        &["Scenario.found", "Found.", "ShrunkFrom."],
+        &["Scenario.found", "Scenario.scenario_digest", "Found.", "ShrunkFrom."],
         "only Whitewater writes a capsule's record of its failure",
     ),
     (

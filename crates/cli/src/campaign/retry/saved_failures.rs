@@ -1,10 +1,9 @@
 //! Before a campaign starts, retries the failures that earlier campaigns saved for the same
 //! scenarios, system and planted bugs.
 
-use crate::campaign::retry::attempts::{
-    RetryOutcome, RetryResults, RetryStrategy, SavedFailure, default_plan, plan_for_original_seed,
-    retry_failures,
-};
+use crate::campaign::retry::attempts::{Attempt, SavedFailure};
+use crate::campaign::retry::origin::{default_plan, is_scenario_edited, plan_for_original_seed};
+use crate::campaign::retry::verdict::{FailedAttempt, Retried, RetryVerdict, retry_failures};
 use crate::component::read_if_capsule;
 use crate::error::CliError;
 use crate::files::{find_scenarios, read};
@@ -23,10 +22,9 @@ use whitewater_report::internal::failure_name;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 
-/// The strategies for retrying a saved failure before a campaign. Timing variations and other
+/// The attempts at a saved failure before a campaign. Timing variations and other
 /// seeds are omitted, because the campaign itself explores those.
-const RETRY_STRATEGIES: [RetryStrategy; 3] =
-    [RetryStrategy::AsRecorded, RetryStrategy::ExtendedDuration, RetryStrategy::OriginalSeed];
+const ATTEMPTS: [Attempt; 3] = [Attempt::AsRecorded, Attempt::ExtendedDuration, Attempt::OriginalSeed];
 
 /// The result of retrying one capsule (saved failing run).
 pub(crate) struct RetriedCapsule {
@@ -67,18 +65,10 @@ pub(crate) fn retry_saved_failures(
         );
     }
     let (capsules, failures) = to_retry;
-    let retried = capsules.iter().zip(&failures).zip(retry_failures(
-        &failures,
-        &RETRY_STRATEGIES,
-        options,
-        stop_flag,
-        ProgressKind::Silent,
-    ));
-    let mut results: Vec<RetriedCapsule> = retried
-        .map(|((capsule, saved_failure), retry_results)| {
-            capsule.retry_result(saved_failure, retry_results, folder)
-        })
-        .collect();
+    let retried = retry_failures(&failures, &ATTEMPTS, options, stop_flag, ProgressKind::Silent);
+    let mut results = Vec::from_iter(
+        capsules.iter().zip(retried).map(|(capsule, retried)| capsule.retry_result(retried, folder)),
+    );
     results.sort_by(|a, b| a.result.capsule.cmp(&b.result.capsule));
     Ok(results)
 }
@@ -95,6 +85,7 @@ impl StoredCapsule {
             failure: Some(failure.clone()),
             recorded_plan,
             unshrunk_plan: Some(unshrunk_plan),
+            is_scenario_edited: is_scenario_edited(scenario, origin_job),
             runner_factory: origin_job.runner,
             exemptions: origin_job.scenario.exemptions().clone(),
         };
@@ -110,48 +101,28 @@ impl StoredCapsule {
         })
     }
 
-    fn retry_result(
-        &self,
-        saved_failure: &SavedFailure,
-        results: RetryResults,
-        folder: &ReportFolder,
-    ) -> RetriedCapsule {
+    fn retry_result(&self, retried: Retried, folder: &ReportFolder) -> RetriedCapsule {
         let (mut path, mut property) = (self.path.clone(), self.failure.property);
-        let (status, retry_description, must_keep_file) = match &results.outcome {
-            RetryOutcome::Passed => {
-                match saved_failure.exemption_reason(&results).or_else(|| results.inconclusive_reason()) {
-                    Some(reason) => (RetryResult::Refused(reason), None, false),
-                    None if saved_failure.has_outdated_scenario() => {
-                        (RetryResult::Refused(saved_failure.describe_passed_retries(&results)), None, false)
-                    }
-                    None => {
-                        (RetryResult::Fixed, Some(saved_failure.describe_passed_retries(&results)), false)
-                    }
-                }
-            }
-            RetryOutcome::Rejected(reason) => (RetryResult::Refused(reason.clone()), None, false),
-            RetryOutcome::Interrupted => {
+        let (status, retry_description, must_keep_file) = match retried.verdict {
+            RetryVerdict::Passed(description) => (RetryResult::Fixed, Some(description), false),
+            RetryVerdict::Skipped(reason)
+            | RetryVerdict::Inconclusive(reason)
+            | RetryVerdict::Rejected(reason) => (RetryResult::Refused(reason), None, false),
+            RetryVerdict::Interrupted => {
                 (RetryResult::Refused("its run was interrupted".to_owned()), None, true)
             }
-            RetryOutcome::Failed(strategy, failed_run) => {
-                let (_, run) = &**failed_run;
-                let failed_retry_capsule = saved_failure.capsule_of_failed_run(*strategy, run);
-                let failed_retry_property =
-                    failed_retry_capsule.as_ref().map(|(failure, _)| failure.property);
-                let failure = failed_retry_capsule.as_ref().map_or(&self.failure, |(failure, _)| failure);
-                let facts = failure.facts.clone();
-                if let Some(path_and_property) = failed_retry_capsule
-                    .and_then(|(failure, text)| self.save_failed_retry(&failure, &text, folder))
+            RetryVerdict::Failed(failed) => {
+                let FailedAttempt { attempt, is_same_failure, capsule, mut description, .. } = *failed;
+                let facts = &capsule.as_ref().map_or(&self.failure, |(failure, _)| failure).facts;
+                if let Some(path_and_property) =
+                    capsule.as_ref().and_then(|(failure, text)| self.save_failed_retry(failure, text, folder))
                 {
                     (path, property) = path_and_property;
                 }
-                let must_keep_file = failed_retry_property.is_none()
-                    || saved_failure.shows_same_failure(run) && *strategy != RetryStrategy::OriginalSeed;
-                let mut description =
-                    saved_failure.describe_failed_retry(*strategy, run, failed_retry_property);
+                let must_keep_file = capsule.is_none() || is_same_failure && attempt != Attempt::OriginalSeed;
                 // A stall and a missed expectation have the same property, so only the facts tell them apart.
                 if property == Property::Progress {
-                    description = format!("{}: {description}", failure_name(property, &facts));
+                    description = format!("{}: {description}", failure_name(property, facts));
                 }
                 (RetryResult::Fails, Some(description), must_keep_file)
             }
@@ -162,7 +133,7 @@ impl StoredCapsule {
             compare_after_shrinking: false,
         });
         let result = RetriedFailure { capsule: file_name(&self.path), path, property, fate: status };
-        RetriedCapsule { result, retry_description, overwrite_protection, causes: results.into_causes() }
+        RetriedCapsule { result, retry_description, overwrite_protection, causes: retried.causes }
     }
 
     /// Saves the run of a failed retry as a separate file, unless it is identical to the run already

@@ -9,41 +9,12 @@
 use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::mix;
-use whitewater_scenario::internal::{chaos_actions, timeline_actions};
-use whitewater_scenario::plan::{Action, CrashMode, Nth, Plan, TrafficAction, Trigger};
+use whitewater_scenario::plan::{Action, Nth, Plan, TrafficAction, Trigger};
 
 const MILLION: u64 = 1_000_000;
 
 /// The percentages by which successive variations scale the times between scripted actions.
 const TIMELINE_STRETCH_PERCENTS: [u64; 6] = [100, 100, 125, 150, 200, 80];
-
-/// Returns false if the plan injects faults that Raft is not designed to tolerate, such as a wiped
-/// disk, or a clock jump while lease reads are enabled.
-pub(crate) fn is_within_fault_model(plan: &Plan) -> bool {
-    let random_actions =
-        chaos_actions(plan).filter(|(random_fault, _)| random_fault.weight > 0).map(|(_, action)| action);
-    let actions = timeline_actions(plan).map(|timed_action| timed_action.action).chain(random_actions);
-    let option_values = |name: &'static str| {
-        plan.system.options.iter().filter(move |(key, _)| key.ends_with(name)).map(|(_, value)| *value)
-    };
-    let has_lease_reads = option_values("lease_reads").any(|value| value > 0);
-    let drift_ppm = u64::from(plan.clock.drift_ppm);
-    let (mut slowest_clock_rate, mut fastest_clock_rate) =
-        (MILLION.saturating_sub(drift_ppm), MILLION + drift_ppm);
-    for action in actions {
-        if action.may_lose_state_undetected() || has_lease_reads && matches!(action, Action::Jump(..)) {
-            return false;
-        }
-        if let Action::Drift(_, rate) = *action {
-            (slowest_clock_rate, fastest_clock_rate) =
-                (slowest_clock_rate.min(rate.into()), fastest_clock_rate.max(rate.into()));
-        }
-    }
-    let max_rate_ratio_percent = option_values("lease_drift").min().unwrap_or(0).saturating_add(100);
-    plan.disk.crash_leaves != CrashMode::Any
-        && (!has_lease_reads
-            || fastest_clock_rate * 100 <= slowest_clock_rate.saturating_mul(max_rate_ratio_percent))
-}
 
 /// Returns the timing variation number `variation_index` of a plan. The result is deterministic.
 pub(crate) fn vary_plan(recorded_plan: &Plan, variation_index: u64) -> Plan {
@@ -131,10 +102,10 @@ mod tests {
     use whitewater_scenario::internal::from_plan;
     use whitewater_scenario::scenario::Scenario;
 
-    fn plan_with_action(options: &str, action: &str) -> Plan {
+    fn plan_with_action(action: &str) -> Plan {
         let text = format!(
             r#"{{ "version": 1, "name": "a", "about": "A.", "nodes": 3, "run_for": "9ms", "beyond_raft": true,
-            "system": {{ "whitewater": {{ {options} }} }}, "timeline": [
+            "timeline": [
             {{ "at": "3ms", "do": {{ "pause": {{ "node": "n2" }} }}, "for": "1ms" }},
             {{ "at": "4ms", "do": {{ {action} }} }}] }}"#
         );
@@ -143,7 +114,7 @@ mod tests {
 
     #[test]
     fn schedule_variations_are_valid_and_keep_timeline_order() {
-        let recorded_plan = plan_with_action("", r#""crash": { "node": "n1", "after_effects": 0 }"#);
+        let recorded_plan = plan_with_action(r#""crash": { "node": "n1", "after_effects": 0 }"#);
         for varied_plan in (0..48).map(|variation_index| vary_plan(&recorded_plan, variation_index)) {
             let parsed_scenario = from_plan(&varied_plan, "A.").unwrap();
             assert_eq!(parsed_scenario.plan(varied_plan.seed), varied_plan);
@@ -151,26 +122,6 @@ mod tests {
             assert!(
                 matches!(triggers, (Trigger::At(a), Trigger::At(b)) if a < b && *b < varied_plan.run_for),
                 "{triggers:?}"
-            );
-        }
-    }
-
-    #[test]
-    fn faults_outside_the_fault_model_are_detected() {
-        let (jump_action, drift_action) =
-            (r#""jump": { "node": "n1", "by": "1s" }"#, r#""drift": { "node": "n1", "rate": 0.5 }"#);
-        for (options, action, is_within_model) in [
-            ("", r#""wipe": { "node": "n1" }"#, false),
-            ("", jump_action, true),
-            ("", drift_action, true),
-            (r#""lease_reads": 1"#, jump_action, false),
-            (r#""lease_reads": 1, "lease_drift": 99"#, drift_action, false),
-            (r#""lease_reads": 1, "lease_drift": 100"#, drift_action, true),
-        ] {
-            assert_eq!(
-                is_within_fault_model(&plan_with_action(options, action)),
-                is_within_model,
-                "{options} {action}"
             );
         }
     }

@@ -3,8 +3,10 @@
 use base64::prelude::{BASE64_STANDARD, Engine};
 use flate2::read::GzDecoder;
 use serde_json::Value;
+use std::fmt::Display;
 use std::fs;
 use std::io::{BufRead, BufReader};
+use std::ops::Deref;
 use std::process::Command;
 use tempfile::TempDir;
 
@@ -33,7 +35,7 @@ impl Output {
 
 pub(super) struct Case {
     pub(super) file: Value,
-    folder: TempDir,
+    folder: Folder,
     pub(super) seed: u64,
     /// The option for four seeds, from `seed` on.
     pub(super) seeds: String,
@@ -44,26 +46,57 @@ pub(super) struct Case {
 impl Case {
     pub(super) fn new(file: Value) -> Self {
         let seed = file["seed"].as_u64().expect("every file has a seed");
-        let (folder, seeds) =
-            (TempDir::new().expect("a folder can be made"), format!("--seeds {seed}..{}", seed + 3));
+        let folder = Folder::new();
+        let seeds = format!("--seeds {seed}..{}", seed + 3);
         let mut case = Self { file, folder, seed, seeds, campaign: Output::default() };
         case.write("a.json", &case.file);
         case.campaign = case.whitewater(&format!("run a.json {} --format json", case.seeds));
         case
     }
+}
 
-    pub(super) fn write(&self, name: &str, file: &Value) {
-        fs::write(self.folder.path().join(name), file.to_string()).expect("the folder can be written");
+impl Deref for Case {
+    type Target = Folder;
+
+    fn deref(&self) -> &Folder {
+        &self.folder
+    }
+}
+
+pub(super) struct Folder(TempDir);
+
+impl Folder {
+    pub(super) fn new() -> Self {
+        Self(TempDir::new().expect("a folder can be made"))
+    }
+
+    pub(super) fn write(&self, name: &str, content: impl Display) {
+        fs::write(self.0.path().join(name), content.to_string()).expect("the folder can be written");
+    }
+
+    /// The paths of the files in a subfolder, which need not exist.
+    pub(super) fn files_in(&self, subfolder: &str) -> Vec<String> {
+        let entries = fs::read_dir(self.0.path().join(subfolder)).into_iter().flatten().flatten();
+        let mut names =
+            Vec::from_iter(entries.map(|entry| format!("{subfolder}/{}", entry.file_name().display())));
+        names.sort();
+        names
     }
 
     pub(super) fn read(&self, name: &str) -> String {
-        fs::read_to_string(self.folder.path().join(name)).unwrap_or_default()
+        fs::read_to_string(self.0.path().join(name)).unwrap_or_default()
     }
 
     pub(super) fn whitewater(&self, arguments: &str) -> Output {
-        let mut command =
-            Command::new(std::env::var("WHITEWATER").unwrap_or(env!("CARGO_BIN_EXE_whitewater").to_owned()));
-        command.args(shlex::split(arguments).expect("the quotes match")).current_dir(self.folder.path());
+        self.run(
+            &std::env::var("WHITEWATER").unwrap_or(env!("CARGO_BIN_EXE_whitewater").to_owned()),
+            arguments,
+        )
+    }
+
+    pub(super) fn run(&self, program: &str, arguments: &str) -> Output {
+        let mut command = Command::new(program);
+        command.args(shlex::split(arguments).expect("the quotes match")).current_dir(self.0.path());
         let output = command
             .env_remove("GITHUB_ACTIONS")
             .env_remove("GITHUB_STEP_SUMMARY")

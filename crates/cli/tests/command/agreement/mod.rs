@@ -19,6 +19,7 @@ mod generator;
 mod oracles;
 #[path = "../../../../systems/tests/generated/sample.rs"]
 mod sample;
+mod saved;
 
 use case::Case;
 use proptest::strategy::{Strategy, ValueTree};

@@ -22,7 +22,17 @@ fn assert_found(project: &Project, args: &[&str], cause: &str) {
 
 fn assert_all_found(cases: &[(&str, &str)]) {
     for (variants, cause) in cases {
-        assert_found(&Project::new(variants, variants), &[], cause);
+        let project = Project::new(variants, variants);
+        assert_found(&project, &[], cause);
+        // Nodes that differ before any step show a mistake in the test's setup, which is not saved.
+        if *variants == "shows-node" {
+            continue;
+        }
+        assert_contains(&project.run(&["test", "--regressions"], 1), " 0 regressions passed");
+        // The bug is the last variant.
+        project.set_machine(variants.rsplit_once('+').map_or("", |(design, _)| design), "");
+        let text = project.run(&["test", "--regressions"], 0);
+        assert!(text.trim_end().ends_with(" passed, 0 failed"), "{text}");
     }
 }
 

@@ -52,6 +52,21 @@ fn every_planted_bug_is_found_and_explained_on_one_screen() {
 
 #[test]
 #[ignore = "slow"]
+fn regression_of_every_planted_bug_fails_until_it_is_fixed() {
+    for (bug, scenario, seed, ..) in DETECTIONS.into_iter().filter(|row| !row.3.starts_with("WARN")) {
+        let project = Project::new(&format!("regression-{bug}"), &format!("wal+{bug}"), 1);
+        project.run(&["test", "--only", &format!("store/{scenario}"), "--first-seed", &seed.to_string()], 1);
+        let (exit, text) = project.try_run(&["test", "--regressions"]);
+        assert_eq!(exit, if text.contains("(progress)") { 3 } else { 1 }, "{text}");
+        assert_contains(&text, " 0 regressions passed");
+        project.set_store("wal", 1, "");
+        let text = project.run(&["test", "--regressions"], 0);
+        assert!(text.trim_end().ends_with(" passed, 0 failed"), "{text}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
 fn correct_log_passes_every_scenario() {
     let project = Project::new("correct", "wal", 12);
     let output = project.run(&["test"], 0);

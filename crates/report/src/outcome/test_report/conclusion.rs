@@ -199,6 +199,7 @@ impl TestReport {
             if self.status() == Status::Passed { open.filter(is_counted).count() as u64 } else { 0 }
         };
         let details = [
+            self.regressions.as_ref().and_then(Regressions::limitations),
             describe_if_nonzero(runs.excused, |n| {
                 format!("recovery not checked in {} (a fault prevents it)", pluralize(n, "run"))
             }),

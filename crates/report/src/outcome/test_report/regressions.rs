@@ -11,6 +11,7 @@ use crate::subject::{
 use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::{Style, StyledText};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::path::Path;
 use whitewater_check::property::Property;
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
@@ -46,6 +47,9 @@ pub struct Regression {
     pub evidence: String,
     /// The number of simulation runs that the test performed.
     pub runs: u64,
+    /// Why a test that passed had fewer or weaker attempts than usual.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limitation: Option<String>,
     /// The property that the run violated when it was saved as a regression test.
     pub recorded: Option<String>,
     /// The name of the property that the failing run violated. `None` if that run was not saved as a
@@ -75,6 +79,7 @@ impl Regression {
             status,
             evidence: description,
             runs,
+            limitation: None,
             recorded: recorded_property,
             property,
             heading: None,
@@ -275,12 +280,23 @@ impl Regressions {
         skipped_notes.chain(self.tests_with_status(RegressionStatus::Inconclusive).map(format_note))
     }
 
+    /// Says for the result line how many tests passed with fewer attempts than usual, and why.
+    pub(super) fn limitations(&self) -> Option<String> {
+        let reasons = || self.results.iter().filter_map(|test| test.limitation.as_deref());
+        let distinct_reasons = Vec::from_iter(BTreeSet::from_iter(reasons())).join("; ");
+        let count = pluralize(reasons().count() as u64, "regression");
+        (!distinct_reasons.is_empty())
+            .then(|| format!("{count} had fewer attempts than usual ({distinct_reasons})"))
+    }
+
     /// Formats a `PASS` line for each regression test that passed.
     pub(super) fn passed_lines(&self, verbose: bool) -> StyledText {
         let mut output = StyledText::new();
         for test in self.tests_with_status(RegressionStatus::Passed) {
             let description = if verbose { test.evidence.clone() } else { pluralize(test.runs, "run") };
-            output.add(Style::Good, "PASS").plain(format!(" {}: {description}", test.title())).end_line();
+            let limitation = test.limitation.as_ref().map_or(String::new(), |reason| format!("; {reason}"));
+            let line = format!(" {}: {description}{limitation}", test.title());
+            output.add(Style::Good, "PASS").plain(line).end_line();
         }
         output
     }

@@ -290,17 +290,21 @@ impl Recovery {
         let has_lasting_fault =
             view.faults.has_standing_link_fault() || view.faults.standing(NodeFault::DRIFT) != 0;
         let is_asleep = view.leader().is_some_and(|leader| self.allows(view, Allowance::Hibernation(leader)));
-        if has_lasting_fault || self.allows(view, Allowance::InjectedFault) {
-            self.end_capacity_check(cluster, Some(STANDING_FAULT_REASON));
+        self.probes.failure = Some(failure);
+        let note = if self.is_saved_stall(view) {
+            return self.fail_stage(view);
+        } else if has_lasting_fault || self.allows(view, Allowance::InjectedFault) {
+            Some(STANDING_FAULT_REASON)
         } else if is_asleep {
             // The idle stage has the note for this.
-            self.end_capacity_check(cluster, None);
+            None
         } else if self.allows(view, Allowance::NoFlowControl) {
-            self.end_capacity_check(cluster, Some(NO_FLOW_CONTROL_REASON));
+            Some(NO_FLOW_CONTROL_REASON)
         } else {
-            self.probes.failure = Some(failure);
-            self.fail_stage(view);
-        }
+            return self.fail_stage(view);
+        };
+        self.probes.failure = None;
+        self.end_capacity_check(cluster, note);
     }
 
     /// Lifts the limits, and begins the next stage. `note` says why the check has neither passed nor failed.

@@ -2,20 +2,22 @@
 //! another.
 
 use crate::args::{GlobalArgs, OverrideArgs, TestedPart};
-use crate::campaign::retry::attempts::{
-    RetryOutcome, RetryStrategy, SavedFailure, default_plan, plan_for_original_seed, retry_failures,
+use crate::campaign::retry::attempts::{Attempt, SavedFailure};
+use crate::campaign::retry::origin::{
+    default_plan, is_scenario_edited, plan_for_original_seed, restore_old_defaults,
 };
 use crate::campaign::retry::regressions::folder::{
     BY_TEST_DIR, DEFAULT_REGRESSIONS_DIR, RegressionContent, StoredRegression, load_regressions, owning_test,
     regressions_dir,
 };
-use crate::campaign::retry::rerun::RerunResult;
+use crate::campaign::retry::verdict::{FailedAttempt, RetryVerdict, retry_failures};
 use crate::output::eprint;
 use crate::output::progress::ProgressKind;
 use crate::output::report_folder::ReportFolder;
 use std::path::Path;
 use std::slice;
 use std::sync::atomic::{AtomicBool, Ordering};
+use whitewater_campaign::batch::RunnerFactory;
 use whitewater_campaign::capsule::{resolved_scenario, single_run_plan};
 use whitewater_campaign::fuzz::{FuzzOptions, Job};
 use whitewater_check::exemptions::{Cause, Exemptions};
@@ -26,18 +28,13 @@ use whitewater_report::format::pluralize;
 use whitewater_report::internal::component_failure_name;
 use whitewater_report::subject::CommandOptions;
 use whitewater_report::test_report::{Regression, RegressionStatus, Regressions, TestReport};
-use whitewater_scenario::internal::{PlanSettings, capacity_of, composes_faults};
 use whitewater_scenario::plan::{Expect, FEATURE_OPTIONS, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_systems::SystemEntry;
 
-const RETRY_STRATEGIES: [RetryStrategy; 4] = [
-    RetryStrategy::AsRecorded,
-    RetryStrategy::ExtendedDuration,
-    RetryStrategy::OriginalSeed,
-    RetryStrategy::NearbySchedules,
-];
+const ATTEMPTS: [Attempt; 4] =
+    [Attempt::AsRecorded, Attempt::ExtendedDuration, Attempt::OriginalSeed, Attempt::NearbySchedules];
 
 /// The system and settings that the regression tests run against.
 pub(crate) struct RegressionTarget<'a> {
@@ -103,7 +100,7 @@ pub(crate) fn run_regressions(
                 })
             }
             (Ok(RegressionContent::Cluster(scenarios)), Some(system)) => {
-                let cluster = ClusterTarget { target, system };
+                let cluster = ClusterTarget::new(target, system, &scenarios.0);
                 let saved_failure = cluster.prepare_saved_failure(&scenarios.0, scenarios.1.as_ref());
                 for plan in saved_failure.unshrunk_plan.iter().chain([&saved_failure.recorded_plan]) {
                     checksum.update(Scenario::format_plan(plan, None, "").as_bytes());
@@ -178,6 +175,10 @@ impl RegressionTarget<'_> {
         self.overrides.exemptions.effective_exemptions().union(&system_waivers.unwrap_or_default())
     }
 
+    fn find_job(&self, scenario_name: &str) -> Option<&Job> {
+        self.jobs.iter().find(|job| job.scenario.name() == scenario_name)
+    }
+
     fn run_component_regression(
         &self,
         name: &str,
@@ -249,60 +250,42 @@ impl RegressionTarget<'_> {
         stop_flag: &AtomicBool,
         causes: &mut Vec<Cause>,
     ) -> Option<Regression> {
-        let results = retry_failures(
-            slice::from_ref(saved_failure),
-            &RETRY_STRATEGIES,
-            options,
-            stop_flag,
-            ProgressKind::from_args(self.global_args),
-        )
-        .pop()?;
-        let mut result = match &results.outcome {
-            RetryOutcome::Interrupted if stop_flag.load(Ordering::Relaxed) => return None,
-            RetryOutcome::Interrupted => unrunnable_regression(name, "a run did not finish"),
-            RetryOutcome::Rejected(reason) => unrunnable_regression(name, reason),
-            RetryOutcome::Failed(strategy, failed_run) => {
-                self.report_failure(name, saved_failure, *strategy, failed_run)
+        let progress = ProgressKind::from_args(self.global_args);
+        let retried =
+            retry_failures(slice::from_ref(saved_failure), &ATTEMPTS, options, stop_flag, progress).pop()?;
+        let mut result = match retried.verdict {
+            RetryVerdict::Interrupted if stop_flag.load(Ordering::Relaxed) => return None,
+            RetryVerdict::Interrupted => unrunnable_regression(name, "a run did not finish"),
+            RetryVerdict::Rejected(reason) => unrunnable_regression(name, &reason),
+            RetryVerdict::Failed(failed) => self.report_failure(name, *failed),
+            RetryVerdict::Skipped(reason) => Regression::new(name, RegressionStatus::Skipped, reason),
+            RetryVerdict::Inconclusive(reason) => {
+                Regression::new(name, RegressionStatus::Inconclusive, reason)
             }
-            RetryOutcome::Passed => {
-                match (saved_failure.exemption_reason(&results), results.inconclusive_reason()) {
-                    (Some(reason), _) => Regression::new(name, RegressionStatus::Skipped, reason),
-                    (None, Some(reason)) => Regression::new(name, RegressionStatus::Inconclusive, reason),
-                    (None, None) => Regression::new(
-                        name,
-                        RegressionStatus::Passed,
-                        saved_failure.describe_passed_retries(&results),
-                    ),
-                }
+            RetryVerdict::Passed(evidence) => {
+                let mut result = Regression::new(name, RegressionStatus::Passed, evidence);
+                result.limitation = saved_failure.limitation(retried.nearby_runs).map(str::to_owned);
+                result
             }
         };
-        result.runs = results.total_runs();
+        result.runs = retried.runs;
         result.recorded = saved_failure.property().map(|property| property.name().to_owned());
-        causes.extend(results.into_causes());
+        causes.extend(retried.causes);
         Some(result)
     }
 
     /// Describes a failed run, and stores a file that reproduces it on the current system.
-    fn report_failure(
-        &self,
-        name: &str,
-        saved_failure: &SavedFailure,
-        strategy: RetryStrategy,
-        (job, run): &(Job, RerunResult),
-    ) -> Regression {
+    fn report_failure(&self, name: &str, failed: FailedAttempt) -> Regression {
+        let FailedAttempt { job, run, capsule, description, .. } = failed;
         let nondeterministic_seed = run.summary.difference.map(|difference| difference.seed);
         let status = if nondeterministic_seed.is_some() {
             RegressionStatus::Nondeterministic
         } else {
             RegressionStatus::Failed
         };
-        let (failure, text) = saved_failure
-            .capsule_of_failed_run(strategy, run)
-            .filter(|_| nondeterministic_seed.is_none())
-            .unzip();
+        let (failure, text) = capsule.filter(|_| nondeterministic_seed.is_none()).unzip();
         let property = failure.as_ref().map(|failure| failure.property);
-        let mut result =
-            Regression::new(name, status, saved_failure.describe_failed_retry(strategy, run, property));
+        let mut result = Regression::new(name, status, description);
         result.property = property.map(|property| property.name().to_owned());
         result.facts = failure.map(|failure| failure.facts).unwrap_or_default();
         let seed = nondeterministic_seed.or(run.hung_seed).unwrap_or(job.seeds.first());
@@ -315,41 +298,54 @@ impl RegressionTarget<'_> {
 /// A target that has a Raft, to which a cluster's regression tests are adapted.
 struct ClusterTarget<'a> {
     target: &'a RegressionTarget<'a>,
-    system: &'a SystemEntry,
+    system_name: String,
+    runner: RunnerFactory,
+    bug: Option<String>,
+    /// Whether this is the project's system, to which its options apply.
+    is_project_system: bool,
 }
 
-impl ClusterTarget<'_> {
+impl<'a> ClusterTarget<'a> {
+    /// A scenario that names another system or plants a bug keeps them in `test`, and so does its regression.
+    fn new(target: &'a RegressionTarget<'a>, system: &SystemEntry, capsule: &Scenario) -> Self {
+        let job = capsule.recorded_failure().and(target.find_job(capsule.name()));
+        let (system_name, bug) = match job.map(|job| plan_for_original_seed(capsule, job).system) {
+            Some(config) => (config.name, config.bug),
+            None => (system.name.to_owned(), target.command_options.overrides.bug.clone()),
+        };
+        let runner = job.map_or(system.runner, |job| job.runner);
+        Self { target, is_project_system: system_name == system.name, system_name, runner, bug }
+    }
+
     fn prepare_saved_failure(&self, capsule: &Scenario, original: Option<&Scenario>) -> SavedFailure {
         let failure = capsule.recorded_failure();
         let plan = if failure.is_some() { default_plan(capsule) } else { plan_of_plain_scenario(capsule) };
-        let find_job = |name: &str| self.target.jobs.iter().find(|job| job.scenario.name() == name);
-        let scenario_job = failure.and(find_job(capsule.name()));
+        let scenario_job = failure.and(self.target.find_job(capsule.name()));
         let keeps_expectations = failure.is_none_or(RecordedFailure::is_unmet_expectation);
         let is_unshrunk = failure.is_some_and(|failure| failure.shrunk_from.is_none());
+        // `--set` is no edit of the scenario, and does not apply to regressions.
+        let unchanged_job = scenario_job.filter(|_| self.target.overrides.settings.is_empty());
         let original = match original {
-            _ if keeps_expectations => scenario_job.map(|job| plan_for_original_seed(capsule, job)),
+            _ if keeps_expectations => unchanged_job.map(|job| plan_for_original_seed(capsule, job)),
             Some(original) => {
                 // That file records no failure, so only its capsule shows the defaults of its release.
                 let mut original = default_plan(original);
-                PlanSettings::update(&mut original, |settings| {
-                    settings.composes_faults &= composes_faults(&plan);
-                    if let Some((capacity, recorded)) = settings.capacity.as_mut().zip(capacity_of(&plan)) {
-                        capacity.overtaking &= recorded.overtaking;
-                    }
-                });
+                restore_old_defaults(&mut original, &plan);
                 Some(original)
             }
             // Allow other seeds only if the plan injects random faults, which are valid for any seed.
             None if is_unshrunk => Some(Plan { free: !plan.chaos.is_empty(), ..plan.clone() }),
-            None => scenario_job.or_else(|| find_job(&format!("suite-{}", capsule.name()))).map(|job| {
-                let mut original = plan_for_original_seed(capsule, job);
-                let recorded_options = self.adapt_plan_to_system(plan.clone(), false).system.options;
-                original
-                    .system
-                    .options
-                    .extend(recorded_options.into_iter().filter(|(name, _)| !is_feature_option(name)));
-                original
-            }),
+            None => scenario_job.or_else(|| self.target.find_job(&format!("suite-{}", capsule.name()))).map(
+                |job| {
+                    let mut original = plan_for_original_seed(capsule, job);
+                    let recorded_options = self.adapt_plan_to_system(plan.clone(), false).system.options;
+                    original
+                        .system
+                        .options
+                        .extend(recorded_options.into_iter().filter(|(name, _)| !is_feature_option(name)));
+                    original
+                },
+            ),
         };
         let exemptions = match scenario_job {
             Some(job) => job.scenario.exemptions().clone(),
@@ -360,7 +356,8 @@ impl ClusterTarget<'_> {
             failure: failure.cloned(),
             recorded_plan: self.adapt_plan_to_system(plan, keeps_expectations),
             unshrunk_plan: original.map(|plan| self.adapt_plan_to_system(plan, keeps_expectations)),
-            runner_factory: self.system.runner,
+            is_scenario_edited: unchanged_job.is_some_and(|job| is_scenario_edited(capsule, job)),
+            runner_factory: self.runner,
             exemptions,
         }
     }
@@ -371,13 +368,12 @@ impl ClusterTarget<'_> {
         if !keeps_expectations {
             plan = plan.without_expectations();
         }
-        plan.expect.retain(|expectation| !matches!(expectation, Expect::Violates(_)));
-        plan.system.bug.clone_from(&self.target.command_options.overrides.bug);
-        if plan.system.name != self.system.name {
+        plan.system.bug.clone_from(&self.bug);
+        if plan.system.name != self.system_name {
             // The failure may depend on the recorded tuning options, so keep each one that the new system
             // accepts.
-            let (system_options, mut runner) = (plan.system.options.clone(), (self.system.runner)());
-            plan.system = plan.system.for_system(self.system.name);
+            let (system_options, mut runner) = (plan.system.options.clone(), (self.runner)());
+            plan.system = plan.system.for_system(&self.system_name);
             for (name, value) in system_options {
                 let mut tuned_plan = plan.clone();
                 tuned_plan.system.options.insert(name, value);
@@ -386,7 +382,7 @@ impl ClusterTarget<'_> {
                 }
             }
         }
-        if let Some(project) = &self.target.global_args.project {
+        if let Some(project) = self.target.global_args.project.as_ref().filter(|_| self.is_project_system) {
             // Recorded system options take precedence over the project's, because other values could hide the
             // bug.
             let recorded_options = plan.system.options.clone();
@@ -399,7 +395,9 @@ impl ClusterTarget<'_> {
 
 /// The run of a scenario that records no failure. A plan has no `min_runs`, so this applies what that says about one run.
 fn plan_of_plain_scenario(scenario: &Scenario) -> Plan {
-    let plan = default_plan(scenario);
+    let mut plan = default_plan(scenario);
+    // A regression test fails while the violation occurs.
+    plan.expect.retain(|expectation| !matches!(expectation, Expect::Violates(_)));
     if scenario.single_run_can_fail() {
         Plan { free: false, ..plan }
     } else if plan.free && plan.chaos.is_empty() && scenario.min_runs() > 1 {

@@ -5,7 +5,7 @@
 
 use crate::args::GlobalArgs;
 use crate::atomic_file::{prepare_folder, write};
-use crate::campaign::retry::attempts::default_plan;
+use crate::campaign::retry::origin::default_plan;
 use crate::campaign::retry::regressions::folder::{BY_TEST_DIR, regressions_dir, unshrunk_run_path};
 use crate::component::read_if_capsule;
 use crate::error::CliError;
@@ -23,6 +23,7 @@ use whitewater_report::format::pluralize;
 use whitewater_report::internal::ComponentReportExt;
 use whitewater_report::record::Record;
 use whitewater_report::test_report::{Regression, Suite, TestReport};
+use whitewater_scenario::internal::add_source_digest;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
@@ -224,7 +225,7 @@ impl NewRegression {
         Some(Self {
             file_name_prefix: unshrunk_test.file_name_prefix,
             has_unique_prefix: true,
-            text,
+            text: add_source_digest(text, capsule),
             original_text: failure.shrunk_from.is_some().then_some(unshrunk_test.text),
         })
     }

@@ -1,0 +1,111 @@
+//! Relates a capsule (saved failing run) to the scenario that it came from.
+
+use whitewater_campaign::fuzz::Job;
+use whitewater_scenario::internal::{
+    ClientRetries, PlanSettings, capacity_of, claims_of, client_settings_of, composes_faults, preset_of,
+    source_digest, with_source,
+};
+use whitewater_scenario::plan::Plan;
+use whitewater_scenario::scenario::capsule::RecordedFailure;
+use whitewater_scenario::scenario::{Scenario, Seeds};
+use whitewater_sim::internal::{EarlyEnd, HasExpectationKind, claim_key, read_unmet_fact};
+
+/// Returns the run plan of a scenario, using the seed in the scenario file, or seed 1 by default.
+pub(crate) fn default_plan(scenario: &Scenario) -> Plan {
+    match scenario.seeds() {
+        Seeds::Fixed(seed) | Seeds::Free(Some(seed)) => scenario.plan(seed),
+        Seeds::Free(None) => scenario.plan(1),
+    }
+}
+
+/// Returns the plan that runs the current scenario of `scenario_job` with the seed that first found the
+/// failure saved in `capsule`.
+pub(crate) fn plan_for_original_seed(capsule: &Scenario, scenario_job: &Job) -> Plan {
+    scenario_job.batch().plan(
+        match (
+            scenario_job.scenario.seeds(),
+            capsule.recorded_failure().and_then(|failure| failure.shrunk_from.as_ref()),
+        ) {
+            (Seeds::Fixed(seed), _) => seed,
+            (Seeds::Free(_), Some(original_run)) => original_run.seed,
+            (Seeds::Free(_), None) => default_plan(capsule).seed,
+        },
+    )
+}
+
+/// The keys of the scenario's own expectations that the saved run missed.
+pub(super) fn missed_expectations(failure: &RecordedFailure) -> impl Iterator<Item = String> {
+    let results = failure.facts.iter().filter_map(|fact| read_unmet_fact(fact));
+    results.filter(|result| result.kind().is_declared()).map(|result| result.what)
+}
+
+/// Returns true if the capsule records a missed expectation, and the user has since changed the run or that expectation. The
+/// edit may be the fix, so the saved copy of the old scenario must not keep failing.
+pub(super) fn is_scenario_edited(capsule: &Scenario, scenario_job: &Job) -> bool {
+    let Some(failure) = capsule.recorded_failure().filter(|failure| failure.is_unmet_expectation()) else {
+        return false;
+    };
+    // These are saved as missed expectations, but a node is at fault.
+    let is_bug =
+        |fact: &String| matches!(EarlyEnd::from_text(fact), EarlyEnd::MessageStorm | EarlyEnd::Livelock);
+    let digest = source_digest(capsule);
+    if failure.facts.iter().any(is_bug) || digest.is_some() && digest == source_digest(&scenario_job.scenario)
+    {
+        return false;
+    }
+    let recorded = default_plan(capsule);
+    let mut current = plan_for_original_seed(capsule, scenario_job);
+    let keys = Vec::from_iter(claims_of(&current).map(|claim| claim_key(&claim)));
+    // The releases that saved no digest had other defaults.
+    if digest.is_none() {
+        // Their built-in scenarios differ too, and the user has no file to edit.
+        if is_built_in(&scenario_job.scenario) {
+            return false;
+        }
+        restore_old_defaults(&mut current, &recorded);
+        let retries = client_settings_of(&recorded).retries;
+        let has_preset = preset_of(&scenario_job.scenario).is_some();
+        if has_preset || retries == ClientRetries::OnTimeout {
+            PlanSettings::update(&mut current, |settings| settings.clients.retries = retries);
+        }
+        if has_preset {
+            current.system.clone_from(&recorded.system);
+        }
+    }
+    // The command line chooses the system and its planted bug.
+    current.system.bug.clone_from(&recorded.system.bug);
+    if current.system.name != recorded.system.name {
+        current.system.clone_from(&recorded.system);
+    }
+    missed_expectations(failure).any(|key| !keys.contains(&key)) || !is_same_run(&current, &recorded)
+}
+
+/// Returns true for a built-in scenario without `--set`, which has no source of the user's.
+fn is_built_in(scenario: &Scenario) -> bool {
+    source_digest(scenario) == source_digest(&with_source(scenario.clone(), None, &[]))
+}
+
+/// Gives `plan` the defaults of earlier releases, where its capsule has them.
+pub(super) fn restore_old_defaults(plan: &mut Plan, capsule_plan: &Plan) {
+    PlanSettings::update(plan, |settings| {
+        settings.composes_faults &= composes_faults(capsule_plan);
+        if let Some((capacity, recorded)) = settings.capacity.as_mut().zip(capacity_of(capsule_plan)) {
+            capacity.overtaking &= recorded.overtaking;
+        }
+    });
+}
+
+/// Returns true if the plans differ at most in what they expect and measure.
+fn is_same_run(a: &Plan, b: &Plan) -> bool {
+    let run_text = |plan: &Plan| {
+        let mut plan = Plan { free: false, measures: Vec::new(), ..plan.clone().without_expectations() };
+        PlanSettings::update(&mut plan, |settings| {
+            settings.clients.measures.clear();
+            if let Some(capacity) = &mut settings.capacity {
+                capacity.measures.clear();
+            }
+        });
+        Scenario::format_plan(&plan, None, "")
+    };
+    run_text(a) == run_text(b)
+}

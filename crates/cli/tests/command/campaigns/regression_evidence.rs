@@ -1,0 +1,175 @@
+//! A regression passes only if its recorded run was repeated, and the check that had failed ran and passed.
+
+use crate::component::{ComponentProject, assert_contains};
+use serde_json::{Value, json};
+
+const REGRESSION: &str = "whitewater-regressions/a.json";
+
+fn project(name: &str) -> ComponentProject {
+    let project = ComponentProject::new(&format!("evidence-{name}"));
+    project.write("whitewater.toml", "system = 'whitewater'\nscenarios = ['mine.json']\n");
+    project.write("mine.json", &scenario(json!({ "name": "other" })).to_string());
+    std::fs::create_dir(project.path().join("whitewater-regressions")).unwrap();
+    project
+}
+
+fn scenario(fields: Value) -> Value {
+    let mut scenario = json!({ "version": 1, "name": "a", "nodes": 3, "run_for": "2s", "clients": [{ "count": 1, "every": "100ms" }] });
+    scenario
+        .as_object_mut()
+        .unwrap()
+        .extend(serde_json::from_value::<serde_json::Map<_, _>>(fields).unwrap());
+    scenario
+}
+
+fn capsule(property: &str, facts: &[&str], fields: Value) -> String {
+    let mut capsule = scenario(fields);
+    capsule["seed"] = json!(1);
+    capsule["seeds"] = json!("fixed");
+    capsule["found"] = json!({ "property": property, "step": 9, "digest": "0x1", "facts": facts });
+    capsule.to_string()
+}
+
+fn test_regressions(project: &ComponentProject, exit: i32) -> String {
+    project.run(&["test", "--regressions"], exit)
+}
+
+#[test]
+fn saved_stall_fails_although_it_has_an_excuse_now() {
+    let project = project("stall");
+    let lost_quorum = json!({ "timeline": [{ "at": "1s", "do": { "crash": { "node": ["n1", "n2"] } }, "standing": true }] });
+    project.write("plain.json", &scenario(lost_quorum.clone()).to_string());
+    assert_contains(&project.run(&["run", "plain.json"], 0), "recovery not checked");
+    project.write(REGRESSION, &capsule("progress", &[], lost_quorum.clone()));
+    assert_contains(&test_regressions(&project, 3), "still reproduces");
+
+    // This capsule has the words of the stall, and another seed changes its numbers.
+    let reproduced = "reports/reproduced/regression-a.json";
+    project.run(&["replay", reproduced], 3);
+    project.run(&["run", reproduced], 0);
+    project.write(REGRESSION, &project.read(reproduced).replace("\"seed\": 1,", "\"seed\": 2,"));
+    test_regressions(&project, 3);
+
+    project.write(
+        REGRESSION,
+        &capsule("progress", &["cluster did not recover: n3 did not catch up"], lost_quorum),
+    );
+    assert_contains(&test_regressions(&project, 0), "0 regressions passed, 0 failed, 1 inconclusive");
+}
+
+#[test]
+fn regression_whose_check_does_not_run_is_inconclusive() {
+    let project = project("unchecked");
+    for (options, expected) in
+        [(json!({}), "0 failed, 1 inconclusive"), (json!({ "pre_vote": 1 }), "1 regression passed")]
+    {
+        project.write(
+            REGRESSION,
+            &capsule("pre_vote_by_the_rule", &[], json!({ "system": { "whitewater": options } })),
+        );
+        assert_contains(&test_regressions(&project, 0), expected);
+    }
+}
+
+#[test]
+fn only_an_edit_of_the_run_or_of_the_missed_expectation_retires_a_regression() {
+    let project = project("edited");
+    let crash = json!([{ "at": "1s", "do": { "crash": { "node": "leader" } } }]);
+    let bound = |time: &str| json!({ "measured": { "what": "longest_outage", "at_most": time } });
+    let write = |fields: Value| project.write("mine.json", &scenario(fields).to_string());
+    write(json!({ "timeline": crash, "expect": [bound("100ms")] }));
+    // The word is in the name of the file, but not in that of the scenario.
+    project.run(&["test", "-k", "mine", "--budget", "1"], 3);
+    write(
+        json!({ "timeline": crash, "expect": [{ "leader_within": "1s" }, bound("100000us")], "measure": ["terms"] }),
+    );
+    assert_contains(&test_regressions(&project, 3), "still reproduces");
+    project.run(&["test", "--regressions", "--set", "network.loss=0.01"], 3);
+    for edited in
+        [json!({ "timeline": crash, "expect": [bound("5s")] }), json!({ "expect": [bound("100ms")] })]
+    {
+        write(edited);
+        let text = test_regressions(&project, 0);
+        assert_contains(&text, "its scenario has changed");
+        assert_contains(&text, "0 regressions passed, 0 failed, 1 skipped");
+    }
+}
+
+#[test]
+fn faults_outside_the_model_leave_nearby_schedules_and_are_named_on_the_result_line() {
+    let project = project("model");
+    for (crash_leaves, is_named) in [("some", false), ("any", true)] {
+        let fields = json!({ "run_for": "300ms", "disk": { "crash_leaves": crash_leaves } });
+        project.write(REGRESSION, &capsule("log_matching", &[], fields));
+        let text = project.run(&["test", "--regressions", "-v"], 0);
+        assert_contains(&text, " nearby schedules)");
+        let result_line = text.lines().last().unwrap();
+        assert_eq!(
+            result_line.contains("fewer attempts than usual (nearby schedules leave out"),
+            is_named,
+            "{text}"
+        );
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn shrinking_drops_the_faults_outside_the_model_that_are_not_needed() {
+    let project = project("shrunk");
+    let mut failure_count = 0;
+    for bug in ["install-drops-tail", "skips-replay", "cuts-tail-apart", "counts-unsynced-self"] {
+        for seed in 1..=12 {
+            // With so little work, the other passes leave most of the run as it is.
+            let command =
+                format!("shrink campaign/disorder --seed {seed} --bug {bug} --budget 10000 -o small.json");
+            _ = std::fs::remove_file(project.path().join("small.json"));
+            project.try_run(&Vec::from_iter(command.split(' ')));
+            if !project.path().join("small.json").exists() {
+                continue;
+            }
+            failure_count += 1;
+            let small: Value = project.read("small.json").parse().unwrap();
+            let mut ordered = small.clone();
+            ordered["disk"]["crash_leaves"] = json!("some");
+            let mut without_jumps = small.clone();
+            for list in ["/timeline", "/chaos/0/pick"] {
+                if let Some(actions) = without_jumps.pointer_mut(list).and_then(Value::as_array_mut) {
+                    actions.retain(|action| action["do"]["jump"].is_null() || action["weight"] == 0);
+                }
+            }
+            for (is_left, restricted) in
+                [(small["disk"]["crash_leaves"] == "any", ordered), (without_jumps != small, without_jumps)]
+            {
+                // As a scenario, a capsule fails once its violation is gone.
+                project.write("restricted.json", &restricted.to_string());
+                assert!(!is_left || project.try_run(&["run", "restricted.json"]).0 != 0, "{bug}: {small}");
+            }
+        }
+    }
+    assert!(failure_count >= 10, "{failure_count}");
+}
+
+/// Commit 2fc5b1f0 saved these for generated scenarios. The file `bug` names the planted bug, if there was one.
+#[test]
+fn regressions_of_an_earlier_release_still_fail() {
+    let reports = project("released");
+    let samples =
+        std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released_regressions")).unwrap();
+    let folders = Vec::from_iter(samples.map(|sample| sample.unwrap().path()));
+    assert!(folders.len() >= 20, "{folders:?}");
+    for folder in folders {
+        let bug = std::fs::read_to_string(folder.join("bug"));
+        let project_file = folder.join("project.toml");
+        let mut arguments = vec![
+            "test",
+            "--regressions",
+            "--report-dir",
+            "reports",
+            "--project",
+            project_file.to_str().unwrap(),
+        ];
+        arguments.extend(bug.iter().flat_map(|bug| ["--bug", bug.trim()]));
+        let (_, text) = reports.try_run(&arguments);
+        assert!(text.contains(": 0 regressions passed, 1 failed"), "{}: {text}", folder.display());
+    }
+}
