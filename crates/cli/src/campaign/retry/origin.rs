@@ -8,7 +8,7 @@ use whitewater_scenario::internal::{
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_scenario::scenario::{Scenario, Seeds};
-use whitewater_sim::internal::{EarlyEnd, HasExpectationKind, claim_key, read_unmet_fact};
+use whitewater_sim::internal::{EarlyEnd, ExpectationKind, claim_key, read_unmet_fact};
 
 /// Returns the run plan of a scenario, using the seed in the scenario file, or seed 1 by default.
 pub(crate) fn default_plan(scenario: &Scenario) -> Plan {
@@ -33,10 +33,28 @@ pub(crate) fn plan_for_original_seed(capsule: &Scenario, scenario_job: &Job) -> 
     )
 }
 
-/// The keys of the scenario's own expectations that the saved run missed.
+/// The keys of what the saved run missed: the scenario's expectations, and the simulator's own.
+pub(super) fn missed_keys(failure: &RecordedFailure) -> impl Iterator<Item = String> {
+    failure.facts.iter().filter_map(|fact| Some(read_unmet_fact(fact)?.what))
+}
+
+/// Only those of the scenario.
 pub(super) fn missed_expectations(failure: &RecordedFailure) -> impl Iterator<Item = String> {
-    let results = failure.facts.iter().filter_map(|fact| read_unmet_fact(fact));
-    results.filter(|result| result.kind().is_declared()).map(|result| result.what)
+    missed_keys(failure).filter(|key| ExpectationKind::from_key(key).is_declared())
+}
+
+/// Makes a saved plan follow its scenario in how a run is judged, so that the two cannot disagree.
+pub(super) fn judge_as_scenario(plan: &mut Plan, capsule: &Scenario, scenario_job: &Job) {
+    let current = plan_for_original_seed(capsule, scenario_job);
+    if capsule.recorded_failure().is_some_and(RecordedFailure::is_unmet_expectation) {
+        // With a fixed seed, a known failure would accept a missed bound that fails the scenario.
+        plan.free = current.free;
+    } else if is_built_in(&scenario_job.scenario) {
+        // The project file may have raised the limit.
+        plan.settle_within = plan.settle_within.max(current.settle_within);
+    } else {
+        plan.settle_within = current.settle_within;
+    }
 }
 
 /// Returns true if the capsule records a missed expectation, and the user has since changed the run or that expectation. The

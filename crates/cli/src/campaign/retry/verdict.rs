@@ -3,7 +3,7 @@
 //! A saved failure passes only on evidence: its recorded run was repeated, the check that had failed ran, and no attempt failed.
 
 use crate::campaign::retry::attempts::{Attempt, AttemptCost, SavedFailure};
-use crate::campaign::retry::origin::{default_plan, missed_expectations};
+use crate::campaign::retry::origin::{default_plan, missed_expectations, missed_keys};
 use crate::campaign::retry::rerun::{RerunResult, rerun_with_causes};
 use crate::output::progress::ProgressKind;
 use std::collections::BTreeSet;
@@ -198,7 +198,9 @@ impl<'a> Retry<'a> {
             ))
         } else if saved.is_scenario_edited {
             let seed = saved.original_seed();
-            RetryVerdict::Skipped(format!("its scenario has changed, and seed {seed} passes now; delete it"))
+            RetryVerdict::Skipped(format!(
+                "its scenario has changed (the file or --set), and seed {seed} passes now; delete it"
+            ))
         } else if !self.has_evidence {
             let gap = match saved.property() {
                 Some(Property::Progress) if saved.tests_expectations() => "its expectation was not evaluated",
@@ -252,11 +254,15 @@ impl SavedFailure {
 
     /// Returns true if a run shows the recorded failure.
     fn is_shown_by(&self, RerunResult { summary, .. }: &RerunResult) -> bool {
-        match self.property() {
+        match &self.failure {
             None => false,
-            Some(_) if self.tests_expectations() => summary.unmet > 0,
-            Some(Property::Progress) => summary.totals.stalled > 0 && summary.unmet > 0,
-            Some(property) => summary.found.contains_key(&property),
+            Some(failure) if failure.is_unmet_expectation() => {
+                missed_keys(failure).any(|key| summary.missed_by.contains_key(&key))
+            }
+            Some(failure) if failure.property == Property::Progress => {
+                summary.totals.stalled > 0 && summary.unmet > 0
+            }
+            Some(failure) => summary.found.contains_key(&failure.property),
         }
     }
 
@@ -265,7 +271,9 @@ impl SavedFailure {
         // A shrunk or varied run may miss expectations that were written for another duration or for many
         // seeds, so an unmet expectation counts as a failure only for the original run.
         let has_unmet_expectation = match attempt {
-            Attempt::AsRecorded if self.failure.is_some() && !self.is_unshrunk_run() => {
+            Attempt::AsRecorded
+                if self.failure.is_some() && !self.tests_expectations() && !self.is_unshrunk_run() =>
+            {
                 undecided_runs(summary) > 0
             }
             // An action may wait for a state that only the bug brings about.
@@ -310,6 +318,9 @@ impl SavedFailure {
         let description = match attempt {
             Attempt::AsRecorded => what,
             Attempt::ExtendedDuration => format!("{what} when run past its recorded end"),
+            Attempt::OriginalSeed if self.is_scenario_edited => {
+                format!("{what} with seed {} of its edited scenario", self.original_seed())
+            }
             Attempt::OriginalSeed => format!("{what} with its original seed {}", self.original_seed()),
             Attempt::NearbySchedules => format!("{what} in a nearby schedule"),
         };

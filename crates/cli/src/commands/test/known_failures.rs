@@ -15,7 +15,7 @@ use whitewater_campaign::fuzz::{CauseCounts, FuzzOptions, Job};
 use whitewater_check::exemptions::{Cause, FailureFrequency};
 use whitewater_report::format::{pluralize, printable};
 use whitewater_report::internal::ComponentReportExt;
-use whitewater_report::test_report::TestReport;
+use whitewater_report::test_report::{Status, TestReport};
 
 const KNOWN_FAILURE_KEY: &str = "known_failure";
 
@@ -69,6 +69,9 @@ pub(super) fn record_known_failures(
     eprint(format_args!("Recorded the known failures in {file}; review the change, and give each a reason"));
     if let Some(search) = search {
         eprint(search.describe());
+    }
+    if report.status() != Status::Passed {
+        eprint("note: the failures below cannot be listed, so the test still fails");
     }
     Ok(())
 }

@@ -142,8 +142,8 @@ impl CauseSearch {
             let share = self.sum(|scenario| scenario.in_test.steps) as f64
                 / self.sum(|scenario| scenario.in_all.steps) as f64;
             format!(
-                "After {runs}, every cause has occurred at least twice. Fewer than {}% of tests with other seeds, or after an edit, should meet an \
-                 unlisted cause",
+                "After {runs}, every cause has occurred at least twice, so the list is probably complete. The chance that a test with other \
+                 seeds meets an unlisted cause is below {}%",
                 percent(share)
             )
         };

@@ -9,16 +9,15 @@ fn project(name: &str) -> ComponentProject {
     let project = ComponentProject::new(&format!("evidence-{name}"));
     project.write("whitewater.toml", "system = 'whitewater'\nscenarios = ['mine.json']\n");
     project.write("mine.json", &scenario(json!({ "name": "other" })).to_string());
-    std::fs::create_dir(project.path().join("whitewater-regressions")).unwrap();
+    std::fs::create_dir(project.path().join("whitewater-regressions")).expect("the folder is new");
     project
 }
 
 fn scenario(fields: Value) -> Value {
     let mut scenario = json!({ "version": 1, "name": "a", "nodes": 3, "run_for": "2s", "clients": [{ "count": 1, "every": "100ms" }] });
-    scenario
-        .as_object_mut()
-        .unwrap()
-        .extend(serde_json::from_value::<serde_json::Map<_, _>>(fields).unwrap());
+    for (name, value) in fields.as_object().expect("the fields are an object") {
+        scenario[name] = value.clone();
+    }
     scenario
 }
 
@@ -93,6 +92,49 @@ fn only_an_edit_of_the_run_or_of_the_missed_expectation_retires_a_regression() {
         assert_contains(&text, "its scenario has changed");
         assert_contains(&text, "0 regressions passed, 0 failed, 1 skipped");
     }
+}
+
+#[test]
+fn regression_is_judged_as_its_scenario_is() {
+    let crash = json!([{ "at": "1s", "do": { "crash": { "node": "leader" } } }]);
+    let median = json!({ "measured": { "what": "failover_time", "percent": 50, "at_most": "1s" } });
+    let tight_median = json!({ "measured": { "what": "failover_time", "percent": 50, "at_most": "1ms" } });
+    // One seed cannot miss a percentile, and a higher limit is the advice for a stall.
+    for (name, before, after) in [
+        (
+            "percentile",
+            json!({ "expect": [median, { "never": "term > 1" }] }),
+            json!({ "expect": [tight_median] }),
+        ),
+        ("raised-limit", json!({ "settle_within": "10ms" }), json!({ "settle_within": "10s" })),
+        ("removed-limit", json!({ "settle_within": "10ms" }), json!({})),
+    ] {
+        let project = project(name);
+        for (mut fields, exit) in [(before, 3), (after, 0)] {
+            fields["timeline"] = crash.clone();
+            project.write("mine.json", &scenario(fields).to_string());
+            if exit != 0 {
+                project.run(&["test", "-k", "mine", "--budget", "30000", "--no-shrink"], 3);
+            }
+            test_regressions(&project, exit);
+            let (_, text) = project.try_run(&["fuzz", "mine.json", "--seed", "99", "--no-shrink"]);
+            assert_eq!(text.contains(" reproduced"), exit != 0, "{name}: {text}");
+        }
+    }
+}
+
+#[test]
+fn missed_bound_that_no_known_failure_can_accept_keeps_its_regression_failing() {
+    let project = project("bound");
+    let fields = json!({
+        "timeline": [{ "at": "1s", "do": { "crash": { "node": "leader" } } }],
+        "expect": [{ "measured": { "what": "longest_outage", "at_most": "10ms" } }],
+    });
+    project.write("mine.json", &scenario(fields).to_string());
+    project.run(&["test", "-k", "mine", "--budget", "1"], 3);
+    let entry = "progress: unmet `longest outage p100 at most 10.0ms` in a";
+    let text = project.run(&["test", "--regressions", "--known-failure", entry], 3);
+    assert!(!text.contains("[[known_failure]]"), "{text}");
 }
 
 #[test]

@@ -13,6 +13,7 @@ use whitewater_campaign::fuzz::CauseOccurrences;
 use whitewater_campaign::shard::Shard;
 use whitewater_check::exemptions::{Cause, ExemptionSource, KnownFailure, Waiver};
 use whitewater_check::property::{Property, PropertyClass};
+use whitewater_sim::internal::is_unmet_cause;
 
 /// The maximum number of suggested `[[known_failure]]` entries printed without `-v`.
 const MAX_SUGGESTED_KNOWN_FAILURES: usize = 10;
@@ -207,8 +208,9 @@ impl TestReport {
                 .map(|count| (count.runs, self.example_run(count)))
             {
                 Some((runs, Some(example))) => {
-                    let verb =
-                        if known.cause.property().class() == PropertyClass::Outcome { "ended" } else { "in" };
+                    let ends_run = known.cause.property().class() == PropertyClass::Outcome
+                        && !is_unmet_cause(&known.cause);
+                    let verb = if ends_run { "ended" } else { "in" };
                     let limit = self
                         .known_failure_run_limit(known)
                         .map(|limit| format!(" (limit {})", format_number(limit)));

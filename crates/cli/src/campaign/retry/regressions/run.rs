@@ -4,7 +4,7 @@
 use crate::args::{GlobalArgs, OverrideArgs, TestedPart};
 use crate::campaign::retry::attempts::{Attempt, SavedFailure};
 use crate::campaign::retry::origin::{
-    default_plan, is_scenario_edited, plan_for_original_seed, restore_old_defaults,
+    default_plan, is_scenario_edited, judge_as_scenario, plan_for_original_seed, restore_old_defaults,
 };
 use crate::campaign::retry::regressions::folder::{
     BY_TEST_DIR, DEFAULT_REGRESSIONS_DIR, RegressionContent, StoredRegression, load_regressions, owning_test,
@@ -352,10 +352,16 @@ impl<'a> ClusterTarget<'a> {
             None if failure.is_some() => self.target.exemptions(),
             None => self.target.overrides.exemptions.apply_to_scenario(capsule.clone()).exemptions().clone(),
         };
+        let adapt = |mut plan: Plan| {
+            if let Some(job) = unchanged_job {
+                judge_as_scenario(&mut plan, capsule, job);
+            }
+            self.adapt_plan_to_system(plan, keeps_expectations)
+        };
         SavedFailure {
             failure: failure.cloned(),
-            recorded_plan: self.adapt_plan_to_system(plan, keeps_expectations),
-            unshrunk_plan: original.map(|plan| self.adapt_plan_to_system(plan, keeps_expectations)),
+            recorded_plan: adapt(plan),
+            unshrunk_plan: original.map(adapt),
             is_scenario_edited: unchanged_job.is_some_and(|job| is_scenario_edited(capsule, job)),
             runner_factory: self.runner,
             exemptions,
