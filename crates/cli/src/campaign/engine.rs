@@ -51,7 +51,8 @@ impl Campaign<'_> {
         let (start_time, threads, format) =
             (Instant::now(), args.runs.threads.count(), args.runs.results.format);
         let mut output = Output::open(args.runs.results.output.as_deref(), global_args.color)?;
-        let (options, jobs) = (fuzz_options(args), build_jobs(scenario_rows, &args.folder.report_dir));
+        let options = fuzz_options(args);
+        let jobs = build_jobs(scenario_rows, &args.folder.report_dir);
         let mut cluster = ClusterPart {
             scenario_rows,
             jobs: &jobs,

@@ -2,8 +2,8 @@
 
 use whitewater_campaign::fuzz::Job;
 use whitewater_scenario::internal::{
-    ClientRetries, PlanSettings, capacity_of, claims_of, client_settings_of, composes_faults, preset_of,
-    source_digest, with_source,
+    Claim, ClientRetries, PlanSettings, capacity_of, claims_of, client_settings_of, composes_faults,
+    has_partial_writes, preset_of, source_digest, with_source,
 };
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
@@ -33,12 +33,12 @@ pub(crate) fn plan_for_original_seed(capsule: &Scenario, scenario_job: &Job) -> 
     )
 }
 
-/// The keys of what the saved run missed: the scenario's expectations, and the simulator's own.
+/// The keys of all that the saved run missed, including the simulator's own expectations.
 pub(super) fn missed_keys(failure: &RecordedFailure) -> impl Iterator<Item = String> {
     failure.facts.iter().filter_map(|fact| Some(read_unmet_fact(fact)?.what))
 }
 
-/// Only those of the scenario.
+/// The keys of the scenario's own expectations that the saved run missed.
 pub(super) fn missed_expectations(failure: &RecordedFailure) -> impl Iterator<Item = String> {
     missed_keys(failure).filter(|key| ExpectationKind::from_key(key).is_declared())
 }
@@ -46,14 +46,19 @@ pub(super) fn missed_expectations(failure: &RecordedFailure) -> impl Iterator<It
 /// Makes a saved plan follow its scenario in how a run is judged, so that the two cannot disagree.
 pub(super) fn judge_as_scenario(plan: &mut Plan, capsule: &Scenario, scenario_job: &Job) {
     let current = plan_for_original_seed(capsule, scenario_job);
-    if capsule.recorded_failure().is_some_and(RecordedFailure::is_unmet_expectation) {
-        // With a fixed seed, a known failure would accept a missed bound that fails the scenario.
-        plan.free = current.free;
-    } else if is_built_in(&scenario_job.scenario) {
-        // The project file may have raised the limit.
-        plan.settle_within = plan.settle_within.max(current.settle_within);
-    } else {
+    let Some(failure) = capsule.recorded_failure() else { return };
+    if failure.is_unmet_expectation() {
+        // With a fixed seed, a known failure would accept a max or a min that fails the scenario. But only a fixed seed
+        // can miss a percentile or a `sometimes` by itself.
+        let needs_fixed_seed = |claim: Claim| {
+            claim.spans_seeds() && !matches!(claim, Claim::Bound(bound) if bound.limits_every_value())
+        };
+        plan.free = current.free && !claims_of(plan).any(needs_fixed_seed);
+    } else if failure.stall().is_some() && !is_built_in(&scenario_job.scenario) {
         plan.settle_within = current.settle_within;
+    } else {
+        // The user may have raised the limit in the scenario or in the project file.
+        plan.settle_within = plan.settle_within.max(current.settle_within);
     }
 }
 
@@ -83,9 +88,12 @@ pub(super) fn is_scenario_edited(capsule: &Scenario, scenario_job: &Job) -> bool
         restore_old_defaults(&mut current, &recorded);
         let retries = client_settings_of(&recorded).retries;
         let has_preset = preset_of(&scenario_job.scenario).is_some();
-        if has_preset || retries == ClientRetries::OnTimeout {
-            PlanSettings::update(&mut current, |settings| settings.clients.retries = retries);
-        }
+        PlanSettings::update(&mut current, |settings| {
+            settings.has_partial_writes &= has_partial_writes(&recorded);
+            if has_preset || retries == ClientRetries::OnTimeout {
+                settings.clients.retries = retries;
+            }
+        });
         if has_preset {
             current.system.clone_from(&recorded.system);
         }

@@ -68,7 +68,8 @@ pub(super) fn retry_failures(
     }
     let mut retries = Vec::from_iter(failures.iter().map(Retry::new));
     for &attempt in attempts {
-        let (mut jobs, mut job_counts) = (Vec::new(), Vec::new());
+        let mut jobs = Vec::new();
+        let mut job_counts = Vec::new();
         for retry in &mut retries {
             let new_jobs = retry.jobs(attempt);
             job_counts.push(new_jobs.len());

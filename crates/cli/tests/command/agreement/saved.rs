@@ -102,6 +102,19 @@ impl Project {
         Ok(())
     }
 
+    /// A single seed is judged alone, so it can miss an expectation that is meant for many.
+    fn require_failure_of_single_seed(&self) -> Result<(), (String, String)> {
+        let fuzz = format!(
+            "fuzz generated.json --seed {} --no-shrink --format json --report-dir one {}",
+            self.seed, self.bug
+        );
+        self.folder.whitewater(&fuzz);
+        let retried = self.folder.whitewater(&fuzz).json()["earlier"].as_array().cloned().unwrap_or_default();
+        let not_failed = retried.iter().find(|capsule| capsule["fate"] != "fails");
+        require_equal!(not_failed, None::<&Value>, "`fuzz` passes the capsule of a single seed");
+        Ok(())
+    }
+
     fn require_same_verdict_on_file(&self, name: &str) -> Result<(), (String, String)> {
         let replayed = self.folder.whitewater(&format!("replay {name}")).exit;
         require_equal!([1, 3].contains(&replayed), true, "`replay` does not reproduce a regression");
@@ -148,6 +161,7 @@ fn check(number: u64) -> Result<&'static str, (String, String)> {
     let is_other_release = std::env::var("SAVED_BY").is_ok();
     let imitates_upgrade = !is_other_release && mix(number, 20).is_multiple_of(2);
     let names = project.save(mix(number, 21).is_multiple_of(3), imitates_upgrade);
+    project.require_failure_of_single_seed()?;
     if names.is_empty() {
         return Ok("nothing saved");
     }
