@@ -2,8 +2,8 @@
 //! whether that is enough to pass.
 
 use crate::outcome::failure_items::FailureItem;
-use crate::outcome::test_report::frequency::SUITE_VERSION;
 use crate::outcome::test_report::parts::{Label, Part, PartRuns};
+use crate::outcome::test_report::suite_version::SUITE_VERSION;
 use crate::outcome::test_report::{Status, TestReport};
 use crate::sections::component::{component_failure_name, detail_lines, distinct_failures, rerun_command};
 use crate::subject::{CommandOptions, with_project_flags};

@@ -6,12 +6,12 @@
 
 use crate::outcome::failure_items::FailureItem;
 use crate::outcome::test_report::component::ComponentReportExt;
+use crate::outcome::test_report::suite_version::{SUITE_VERSION, counted_in_suite, first_suite_version};
 use crate::outcome::test_report::{Status, TestReport};
 use crate::sections::headline::{Severity, detail_line, fail_line, replay_line};
 use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::StyledText;
 use whitewater_check::exemptions::{Cause, FailureFrequency, KnownFailure};
-use whitewater_components::internal::kind_of_cause;
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 
 /// The lower bound on the step budget (total simulation steps) in `max_matching_runs`. Every
@@ -19,31 +19,10 @@ use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 /// runs.
 const MIN_STEP_BUDGET: u64 = 900_000;
 
-/// The version of the suite and of the checks. A test says when to raise it.
-pub const SUITE_VERSION: u64 = 4;
-
 /// Before this version, the suite for external programs had fewer and longer runs, and so counted up to this many times
 /// fewer failures.
 const FIRST_VERSION_WITH_SHORT_RUNS: u64 = 3;
 const OUTDATED_FREQUENCY_FACTOR: u64 = 10;
-
-/// The words in a cause that only newer checks report, each with the first version of the suite that had those checks for certain.
-const NEWER_NAMES: [(u64, &[&str]); 1] = [(
-    4,
-    &[
-        "SentWithoutLeading",
-        "SentBeyondLog",
-        "KeptOnDisk",
-        "StoredStaleEntries",
-        "AcknowledgedStaleRequest",
-        "StoodAsLeader",
-        "StoodSoon",
-        "FellSilent",
-        "StoodAfterSilence",
-        "StoodWithLog",
-        "VotedWithLog",
-    ],
-)];
 
 /// Returns the maximum number of runs that may match a known failure in a suite with this budget.
 ///
@@ -71,20 +50,6 @@ pub(super) fn max_matching_runs(recorded_frequency: FailureFrequency, step_budge
     let limit =
         expected_count.saturating_add((3 * std_deviation + 2 * MILLIRUNS_PER_RUN).max(expected_count / 4));
     u64::try_from(limit / MILLIRUNS_PER_RUN).unwrap_or(u64::MAX)
-}
-
-/// The first version of the suite in which a failure could have this cause.
-fn first_suite_version(cause: &Cause) -> u64 {
-    let has_any = |names: &[&str]| cause.text().split([' ', '(']).any(|word| names.contains(&word));
-    NEWER_NAMES.iter().filter(|(_, names)| has_any(names)).map(|(version, _)| *version).max().unwrap_or(1)
-}
-
-/// The version of the suite that counted a cluster's known failure, if any did.
-fn counted_in_suite(known: &KnownFailure) -> Option<u64> {
-    known
-        .recorded
-        .filter(|_| kind_of_cause(&known.cause).is_none())
-        .map(|recorded| recorded.suite_version.unwrap_or(1))
 }
 
 impl TestReport {

@@ -7,12 +7,13 @@ mod baseline;
 pub(crate) mod component;
 pub(crate) mod conclusion;
 mod exemptions;
-pub(crate) mod frequency;
+mod frequency;
 mod observed;
 mod parts;
 mod problems;
 mod regressions;
 pub(crate) mod suite;
+pub(crate) mod suite_version;
 mod text;
 
 pub use crate::outcome::status::Status;
