@@ -168,10 +168,10 @@ impl SavedFailure {
         let is_shrunk = self.failure.as_ref().is_some_and(|failure| failure.shrunk_from.is_some());
         Some(if self.tests_expectations() {
             "an expectation holds only for its own schedule"
-        } else if is_stall && nearby_runs == 0 {
-            "a stall is tried with other seeds only if its scenario has no fixed seed"
         } else if is_shrunk && self.unshrunk_plan.is_none() {
             "its `.original.json` is missing"
+        } else if is_stall && nearby_runs == 0 {
+            "a stall is not varied, and its saved run has a fixed seed"
         } else if within_fault_model(&self.recorded_plan) != self.recorded_plan {
             "nearby schedules leave out its faults outside the fault model"
         } else if nearby_runs < FEW_SCHEDULES {

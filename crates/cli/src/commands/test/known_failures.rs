@@ -71,7 +71,7 @@ pub(super) fn record_known_failures(
         eprint(search.describe());
     }
     if report.status() != Status::Passed {
-        eprint("note: the failures below cannot be listed, so the test still fails");
+        eprint("note: the test does not pass even with these entries; the result below says why");
     }
     Ok(())
 }

@@ -378,7 +378,8 @@ impl<'a> ClusterTarget<'a> {
         if plan.system.name != self.system_name {
             // The failure may depend on the recorded tuning options, so keep each one that the new system
             // accepts.
-            let (system_options, mut runner) = (plan.system.options.clone(), (self.runner)());
+            let system_options = plan.system.options.clone();
+            let mut runner = (self.runner)();
             plan.system = plan.system.for_system(&self.system_name);
             for (name, value) in system_options {
                 let mut tuned_plan = plan.clone();
