@@ -169,7 +169,7 @@ impl SavedFailure {
         Some(if self.tests_expectations() {
             "an expectation holds only for its own schedule"
         } else if is_shrunk && self.unshrunk_plan.is_none() {
-            "its `.original.json` is missing"
+            "its .original.json file is missing"
         } else if is_stall && nearby_runs == 0 {
             "a stall is not varied, and its saved run has a fixed seed"
         } else if within_fault_model(&self.recorded_plan) != self.recorded_plan {
