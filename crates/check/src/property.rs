@@ -66,14 +66,14 @@ pub enum Property {
     /// A node persists a term or vote before sending it, and an entry before acknowledging it.
     PersistBeforeSend,
     /// `commitIndex`, `lastApplied` and `matchIndex` never decrease; `lastApplied` <= `commitIndex` <= last
-    /// log index, and `matchIndex` < `nextIndex`.
+    /// log index. A node acknowledges only entries of its leader's log.
     Monotonicity,
     /// An operation takes effect in log order, after every operation that completed before it was
     /// invoked.
     LogOrder,
     /// A node's log matches the log changes that it reported and, at startup, its durable log.
     Audit,
-    /// A PreVote request does not change the receiver's term, vote, role, log or election timer.
+    /// A PreVote request does not change the receiver's term, vote, role, log or running election timer.
     PreVoteChangesNothing,
     /// A read that bypasses the log sees every entry committed before the read began.
     FreshReads,
@@ -313,15 +313,15 @@ impl Property {
             }
             Self::Monotonicity => {
                 "commitIndex, lastApplied and matchIndex never decrease; lastApplied <= commitIndex (or the snapshot's index) <= \
-                 last log index, and matchIndex < nextIndex. No reply advances matchIndex to an entry of a later term. \
-                 prevLogIndex is in the leader's log."
+                 last log index. A reply that advances matchIndex leaves nextIndex above it, and is not older than that entry. \
+                 prevLogIndex and each acknowledged entry are in the leader's log."
             }
             Self::LogOrder => {
                 "An operation takes effect in log order, after all that completed before it began."
             }
             Self::Audit => "A node's log and snapshot match its reported changes and, at startup, its disk.",
             Self::PreVoteChangesNothing => {
-                "A PreVote request does not change the receiver's term, vote, role, log or election timer."
+                "A PreVote request does not change the receiver's term, vote, role, log or running election timer."
             }
             Self::FreshReads => {
                 "A read that bypasses the log sees every entry committed before the read began."

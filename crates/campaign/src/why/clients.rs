@@ -3,6 +3,7 @@
 
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::priority::Priority;
+use crate::why::window::has_start;
 use whitewater_check::types::{Command, Index, NodeId};
 use whitewater_sim::trace::{Record, RecordKind};
 
@@ -70,11 +71,24 @@ impl Explainer<'_> {
             );
             self.blame_record(pos, "§5.3", text);
             self.queue_explanation(ExplainTask::EntryOrigin(node, index, time_point));
+        } else if step_ended && state.up && !was_applied && self.was_unapplied(index, pos) {
+            let text = format!(
+                "{node} replies to {command}{operation_text} before it has applied entry {index}, so there is no result yet; \
+                 reply only after the apply"
+            );
+            self.blame_record(pos, "figure 2", text);
         } else {
             let text = format!("{node} replies to {command}{operation_text} at index {index}");
             self.add_line(Priority::CLIENT_REPLY, pos, "§8", text);
             self.queue_explanation(ExplainTask::Commit(node, index, time_point));
         }
+    }
+
+    /// Returns true if the trace has the whole run, and no node has applied entry `index` before `pos`.
+    fn was_unapplied(&self, index: Index, pos: usize) -> bool {
+        let is_apply =
+            |record: &Record| record.what == RecordKind::Applied && record.event().log_index() >= index;
+        has_start(self.recording) && !self.records(0, pos).any(|(_, record)| is_apply(record))
     }
 
     /// Explains a command that is in the log twice: which nodes applied it, and the client's retry.

@@ -1,7 +1,7 @@
 //! Explains the violations of figure 2 that the checker has found in a message, and shows the harmless departures that
 //! may have slowed a cluster down.
 
-use crate::recording::indexed_trace::{is_receipt_of, sent_kind};
+use crate::recording::indexed_trace::{is_receipt_of, received_kind, sent_kind};
 use crate::text::{format_number, role_name};
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_log_end, format_message, format_millis, format_stacks, format_trigger};
@@ -63,6 +63,27 @@ impl Explainer<'_> {
                 };
                 self.show_step(at, |node, _| {
                     format!("{node} times out, and starts an election for term {term}{stacks}")
+                });
+            }
+            [
+                Evidence { at: silent_at, says: Statement::NeglectedFollower { term: leader_term, .. } },
+                Evidence { at, says: Statement::StoodAfterSilence { term, after } },
+            ] => {
+                self.queue_explanation(ExplainTask::Election(silent_at.node, leader_term));
+                self.blame_neglect(silent_at, at);
+                self.show_step(at, |node, _| {
+                    format!("{node} times out {} after that leader last sent it anything, and starts an election for term {term}", format_millis(after))
+                });
+            }
+            [Evidence { at, says: Statement::AcknowledgedOtherEntry { leader, term, index } }] => {
+                self.queue_explanation(ExplainTask::Election(leader, term));
+                let time_point = self.recording.step_end(at.step, at.node);
+                self.queue_explanation(ExplainTask::EntryOrigin(at.node, index, time_point));
+                self.blame_event(at, "§5.3", |node, event| {
+                    format!(
+                        "{node} acknowledges index {index} to {leader}{}, although {leader}'s log does not have the entry that {node} has there",
+                        format_trigger(event)
+                    )
                 });
             }
             [
@@ -178,6 +199,31 @@ impl Explainer<'_> {
         });
     }
 
+    /// Blames the leader's last round of messages before a follower's `timeout`, which left that follower out.
+    fn blame_neglect(&mut self, silent_at: At, timeout: At) {
+        let is_sent = |record: &Record| {
+            record.node == silent_at.node
+                && sent_kind(record.what).is_some()
+                && (silent_at.step + 1..timeout.step).contains(&record.step)
+        };
+        let is_on_timer = |record: &Record| {
+            self.recording
+                .trace()
+                .step_start(record.step)
+                .is_some_and(|(_, event)| event.what == RecordKind::Interval)
+        };
+        let messages = self.records(0, usize::MAX).filter(|(_, record)| is_sent(record));
+        let Some((pos, message)) = messages.max_by_key(|(_, record)| is_on_timer(record)) else { return };
+        let text = format!(
+            "{} sends {} to {}, but nothing to {}, which has answered all of its requests",
+            silent_at.node,
+            format_message(message),
+            message.peer,
+            timeout.node
+        );
+        self.blame_record(pos, "§5.2", text);
+    }
+
     /// The step that should have led to another heartbeat: the last one up to `silent_at` in which the leader sent on a timer,
     /// or else its first. A later step may have sent entries for another reason.
     fn last_heartbeat_step(&self, silent_at: At, term: Term) -> At {
@@ -226,8 +272,20 @@ impl Explainer<'_> {
                 step_records.any(|record| matches!(record.event(), TraceEvent::Wrote { entries: 1.., .. }))
             })
             .map_or_else(String::new, |command| format!("appends the client's command {command} and "));
+        let may_relay = append.is_empty()
+            && (state.role, state.term) == (Role::Follower, Term::from(message.term))
+            && self
+                .recording
+                .trace()
+                .step_start(message.step)
+                .is_some_and(|(_, event)| received_kind(event.what).is_some());
+        let remedy = if may_relay {
+            " (if it sends on its leader's behalf, give that message a custom kind)"
+        } else {
+            ""
+        };
         let text = format!(
-            "{node} {append}sends {} to {}, although it does not lead that term; it was a {} in term {}",
+            "{node} {append}sends {} to {}, although it does not lead that term; it was a {} in term {}{remedy}",
             format_message(message),
             message.peer,
             role_name(state.role),

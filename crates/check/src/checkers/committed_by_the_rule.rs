@@ -68,7 +68,7 @@ fn is_on_every_voter(
     let match_index_covers =
         |node| node == leader || replica.progress(node).is_none_or(|peer| peer.match_index >= commit.index);
     // The step may have changed the configuration, so accept either the old or the new configuration.
-    quorums.configs_around_step(leader).iter().any(|members| {
+    quorums.configs_around_step(leader).any(|members| {
         let voters = members.voters | members.outgoing;
         let nodes = (0..NodeId::MAX as u8).map(NodeId);
         voters != 0

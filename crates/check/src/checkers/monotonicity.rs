@@ -1,6 +1,6 @@
 //! Monotonicity (figure 2): commit and applied indexes never decrease between a node's start and its
-//! next crash. A matchIndex never decreases during a leader's term. Also, matchIndex < nextIndex and
-//! applied <= commit <= last, and a reply does not advance matchIndex to an entry of a later term.
+//! next crash. A matchIndex never decreases during a leader's term. Also, applied <= commit <= last.
+//! A reply that advances matchIndex leaves nextIndex above it, and is not older than that entry.
 //!
 //! The checker compares a node's state before and after each step, and remembers the highest
 //! matchIndex for each leader and peer. After a step it checks only the peers that the leader
@@ -200,7 +200,9 @@ impl MonotonicityChecker {
                 vec![match_evidence(previous_match.at, previous_match.index), match_evidence(at, match_index)]
             };
             violations.report(Property::Monotonicity, at, evidence);
-        } else if next_index <= match_index {
+        } else if next_index <= match_index && (1..match_index).contains(&highest_match.index) {
+            // Only a success must advance nextIndex. A late rejection may lower it to any index (figure 2). After a
+            // membership change, the earlier matchIndex is unknown.
             let match_statement = Statement::MatchIndex { term, index: match_index, peer };
             let next_statement = Statement::NextIndex { term, index: next_index, peer };
             let evidence =

@@ -10,6 +10,7 @@
 //! So the checker saves the durable log's prefix hash at send time, and compares it at the end of
 //! the step.
 
+use crate::checkers::figure_2::matching_ack;
 use crate::checkers::one_vote_a_term;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
@@ -17,6 +18,7 @@ use crate::internal::exercised::OptionalCheck;
 use crate::observe::{Kind, MessageInfo, Observe};
 use crate::property::Property;
 use crate::state::logs::TrackedLog;
+use crate::state::observations::ObservedNodes;
 use crate::state::prefix_hashes::PrefixHash;
 use crate::types::{At, Index, NodeId, Term};
 
@@ -37,6 +39,8 @@ struct SenderState {
     unsynced_self_vote_term: Option<Term>,
     /// The last term in which it began to act as leader without a durable vote for itself.
     unsynced_win_term: Option<Term>,
+    /// Whether no step has shown its log since a crash. The tracked log is then still the one from before.
+    is_restarting: bool,
     /// The log acknowledgements that the node has sent in its current step, to be checked when it ends.
     unchecked_acks: Vec<UncheckedAck>,
 }
@@ -49,6 +53,8 @@ struct UncheckedAck {
     durable_prefix_hash: Option<PrefixHash>,
     to: NodeId,
     at: At,
+    /// A reply without `granted` may only report the end of the sender's log, for the leader to compare, as in noraft.
+    claims_match: bool,
 }
 
 impl PersistBeforeSendChecker {
@@ -57,8 +63,13 @@ impl PersistBeforeSendChecker {
         for sender in &mut self.senders {
             (sender.term, sender.vote, sender.persisted_at) = (0, None, At::default());
             (sender.unsynced_self_vote_term, sender.unsynced_win_term) = (None, None);
+            sender.is_restarting = false;
             sender.unchecked_acks.clear();
         }
+    }
+
+    pub(crate) fn on_start(&mut self, node: NodeId) {
+        self.senders[node.slot()].is_restarting = false;
     }
 
     pub(crate) fn on_durable(&mut self, at: At, term: Term, vote: Option<NodeId>) {
@@ -96,6 +107,7 @@ impl PersistBeforeSendChecker {
                 term: info.term,
                 index,
                 durable_prefix_hash: log.durable_hash_at(index),
+                claims_match: info.granted == Some(true),
                 to,
                 at,
             });
@@ -139,22 +151,33 @@ impl PersistBeforeSendChecker {
     }
 
     /// At the end of a step, checks that each entry the node acknowledged was durable when the
-    /// acknowledgement was sent.
+    /// acknowledgement was sent, and is its leader's.
     #[inline(never)]
     pub(crate) fn on_step(
         &mut self,
         at: At,
-        log: &TrackedLog,
+        (nodes, logs): (&ObservedNodes, &[TrackedLog]),
         replica: &(impl Observe + ?Sized),
         violations: &mut Findings,
     ) {
         let acks = &mut self.senders[at.node.slot()].unchecked_acks;
+        let log = &logs[at.node.slot()];
         for ack in &*acks {
             // The disk must have held these very entries, not older ones at the same indexes.
             let is_durable = ack.durable_prefix_hash.is_some()
                 && ack.durable_prefix_hash == log.in_memory.hash_at(ack.index);
+            let differs =
+                |leader_log: &TrackedLog| leader_log.in_memory.hash_at(ack.index) != ack.durable_prefix_hash;
             if !is_durable && !ack.is_entry_replaced(replica) {
                 violations.report(Property::PersistBeforeSend, at, || ack.violation_evidence());
+            } else if is_durable && ack.claims_match && logs.get(ack.to.slot()).is_some_and(differs) {
+                matching_ack::check_mismatch(
+                    ack.at,
+                    (ack.to, ack.term, ack.index),
+                    replica,
+                    (nodes, logs),
+                    violations,
+                );
             }
         }
         acks.clear();
@@ -180,6 +203,7 @@ impl PersistBeforeSendChecker {
         let sender = &mut self.senders[node.slot()];
         sender.unchecked_acks.clear();
         sender.unsynced_win_term = None;
+        sender.is_restarting = true;
         sender.unsynced_self_vote_term.take()?;
         // A self-vote that is already on disk survives the crash, so only self-votes in later terms are
         // lost.
@@ -208,7 +232,9 @@ impl SenderState {
         // A RequestVote needs either its term or the candidate's whole log to be durable. If a crash lost
         // both, the node could reuse the term and win with votes granted for a log that it no longer has.
         let last_index = log.in_memory.last_index();
-        self.term == info.term || log.durable_hash_at(last_index) == log.in_memory.hash_at(last_index)
+        self.term == info.term
+            || self.is_restarting
+            || log.durable_hash_at(last_index) == log.in_memory.hash_at(last_index)
     }
 
     /// Describes, for the violation report, the durable term and vote and the message that was ahead of

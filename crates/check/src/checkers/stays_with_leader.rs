@@ -24,11 +24,19 @@ pub(crate) struct LeaderStickinessChecker {
     /// Whether leader contact is tracked. Tracking starts when a node declares stickiness or uses
     /// PreVote.
     is_enabled: bool,
-    /// The target and the leader's term of each TimeoutNow message so far.
-    transfer_targets: Vec<(NodeId, Term)>,
+    /// The TimeoutNow messages so far.
+    transfers: Vec<Transfer>,
     voters: Vec<VoterState>,
     /// When each leader last handled a reply from each peer, and its term then. There is one row per leader.
     last_replies: Vec<(At, Term)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Transfer {
+    target: NodeId,
+    leader_term: Term,
+    /// The first later term that the target has entered. Some designs skip terms.
+    next_term: Option<Term>,
 }
 
 /// A message from a leader that a node has handled: the time, the sender and the term.
@@ -50,8 +58,8 @@ struct VoterState {
     /// Whether the node's leases follow thesis §6.4.1 exactly. A `Heartbeat` message then also counts
     /// as leader contact.
     has_strict_lease: bool,
-    /// The last candidate that requested a vote while the node had an active leader, and the evidence for that leader.
-    last_vote_request: Option<(NodeId, Evidence)>,
+    /// The candidate and the term of the last vote request, if the node had an active leader, and the evidence for that leader.
+    last_vote_request: Option<((NodeId, Term), Evidence)>,
     /// The last step in which the node got a pre-vote request while it was an active leader, and the evidence for that.
     last_pre_vote_as_leader: Option<(u32, Evidence)>,
     /// The last term in which the node was asked to transfer its leadership.
@@ -61,7 +69,7 @@ struct VoterState {
 impl LeaderStickinessChecker {
     pub(crate) fn reset(&mut self, node_count: usize) {
         self.is_enabled = false;
-        self.transfer_targets.clear();
+        self.transfers.clear();
         self.last_replies.clear();
         self.last_replies.resize(node_count * node_count, Default::default());
         self.voters.clear();
@@ -159,11 +167,11 @@ impl LeaderStickinessChecker {
             self.last_replies[at.node.slot() * self.voters.len() + from.slot()] = (at, term);
         } else if info.kind == Kind::RequestVote {
             // The target of any earlier transfer may still force an election with a late TimeoutNow.
-            let may_be_transfer = self.transfer_targets.contains(&(from, info.term.saturating_sub(1)));
+            let may_be_transfer = self.is_transfer(from, info.term);
             self.voters[at.node.slot()].last_vote_request = self
                 .quorum_contact(at, term, quorums)
                 .filter(|_| !may_be_transfer)
-                .map(|evidence| (from, evidence));
+                .map(|evidence| ((from, info.term), evidence));
         } else if info.kind.standard_name() == "PreVote" {
             self.voters[at.node.slot()].last_pre_vote_as_leader =
                 self.quorum_contact(at, term, quorums).map(|evidence| (at.step, evidence));
@@ -174,8 +182,8 @@ impl LeaderStickinessChecker {
     #[cold]
     fn quorum_contact(&self, at: At, term: Term, quorums: &QuorumTracker) -> Option<Evidence> {
         let (leader, node_count) = (&self.voters[at.node.slot()], self.voters.len());
-        let is_transferring =
-            leader.transfer_term == term || self.transfer_targets.iter().any(|target| target.1 == term);
+        let is_transferring = leader.transfer_term == term
+            || self.transfers.iter().any(|transfer| transfer.leader_term == term);
         let replies = (0..).map(NodeId).zip(&self.last_replies[at.node.slot() * node_count..][..node_count]);
         let recent_replies = replies.filter(|(_, (reply_at, reply_term))| {
             *reply_term == term && at.time - reply_at.time < leader.election_timeout
@@ -211,11 +219,7 @@ impl LeaderStickinessChecker {
             let voter = &mut self.voters[at.node.slot()];
             (voter.leader_contact, voter.has_replied_to_leader) = (Some((at, from, info.term)), false);
         } else if info.kind == Kind::RequestVote {
-            // A transfer target may be elected despite an active leader, but only for the next term.
-            let is_transfer = self
-                .transfer_targets
-                .iter()
-                .any(|(node, leader_term)| *node == from && info.term == leader_term + 1);
+            let is_transfer = self.is_transfer(from, info.term);
             // A RequestVote for the leader's own term is exempt: the node may be repeating a vote that it
             // granted before the election was decided.
             let recent_leader_contact = self.active_leader(at, term).filter(|(_, leader, leader_term)| {
@@ -223,7 +227,7 @@ impl LeaderStickinessChecker {
             });
             self.voters[at.node.slot()].last_vote_request =
                 recent_leader_contact.map(|(contact_at, leader, term)| {
-                    (from, Evidence::new(contact_at, Statement::Heard { leader, term }))
+                    ((from, info.term), Evidence::new(contact_at, Statement::Heard { leader, term }))
                 });
         } else if info.term == 0 && info.kind.standard_name() == "TimeoutNow" {
             // In hashicorp/raft, TimeoutNow carries no term, so use the receiver's term.
@@ -244,13 +248,30 @@ impl LeaderStickinessChecker {
 
     /// Records that a leader has sent TimeoutNow to a node.
     pub(crate) fn record_timeout_now(&mut self, to: NodeId, term: Term) {
-        if !self.transfer_targets.contains(&(to, term)) {
-            self.transfer_targets.push((to, term));
+        if !self.transfers.iter().any(|transfer| (transfer.target, transfer.leader_term) == (to, term)) {
+            self.transfers.push(Transfer { target: to, leader_term: term, next_term: None });
         }
     }
 
+    /// Records that a node is in `term`. Its vote requests may show that before its step ends.
+    pub(crate) fn on_term(&mut self, node: NodeId, term: Term) {
+        for transfer in &mut self.transfers {
+            if transfer.target == node && transfer.leader_term < term {
+                transfer.next_term.get_or_insert(term);
+            }
+        }
+    }
+
+    /// Returns true if a TimeoutNow may have caused the election of `candidate` for `term`. It allows only one.
+    fn is_transfer(&self, candidate: NodeId, term: Term) -> bool {
+        self.transfers.iter().any(|transfer| {
+            transfer.target == candidate
+                && (term.checked_sub(1) == Some(transfer.leader_term) || transfer.next_term == Some(term))
+        })
+    }
+
     /// Checks that a granted vote was not requested while the node had an active leader.
-    pub(crate) fn on_vote(&mut self, at: At, candidate: NodeId, violations: &mut Findings) {
+    pub(crate) fn on_vote(&mut self, at: At, candidate: NodeId, term: Term, violations: &mut Findings) {
         let VoterState { has_leader_stickiness, last_vote_request, .. } = self.voters[at.node.slot()];
         // In basic Raft a node may vote at any time. Only nodes that declare leader stickiness are checked.
         if !has_leader_stickiness {
@@ -258,7 +279,10 @@ impl LeaderStickinessChecker {
         }
         violations.mark_checked(Property::StaysWithLeader);
         violations.mark_exercised(OptionalCheck::LeaderStickiness);
-        if let Some((_, contact)) = last_vote_request.filter(|(from, _)| *from == candidate) {
+        // A vote for an earlier term may have waited for an fsync.
+        if let Some((_, contact)) =
+            last_vote_request.filter(|((from, asked_term), _)| *from == candidate && term >= *asked_term)
+        {
             violations.report(Property::StaysWithLeader, at, || {
                 let vote_statement = match matches!(contact.says, Statement::Heard { .. }) {
                     true => Statement::VotedSoon { candidate, after: at.time - contact.at.time },

@@ -114,6 +114,7 @@ impl Checks {
     #[inline(never)]
     pub(super) fn on_role_or_term_change(&mut self, step: &ObservedStep) {
         self.figure_2.on_role_or_term_change(step);
+        self.election_features.stickiness.on_term(step.at.node, step.after.term);
         let Self { deferred, quorums, violations, .. } = self;
         let at = step.at;
         if step.became_leader() {

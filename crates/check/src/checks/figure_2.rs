@@ -24,6 +24,8 @@ pub(super) struct Figure2Checkers {
     contacts: Vec<NodeContacts>,
     /// A bitmask of the nodes whose next election timeout is forced.
     forced_nodes: u64,
+    /// A bitmask of the nodes that declare hibernation.
+    pub(super) hibernating_nodes: u64,
     /// The last term in which a leadership transfer began. Its target may start an election at any time.
     transfer_term: Term,
     early_election: EarlyElectionChecker,
@@ -40,6 +42,7 @@ impl Figure2Checkers {
         self.contacts.clear();
         self.contacts.resize(node_count, NodeContacts::default());
         self.forced_nodes = 0;
+        self.hibernating_nodes = 0;
         self.transfer_term = 0;
         self.early_election.reset(node_count);
         self.later_term.reset(node_count);
@@ -62,10 +65,11 @@ impl Figure2Checkers {
         let state = &cluster.0.last_observed[at.node.slot()].state;
         // Nearly every message is one of these two.
         if info.term == state.term && info.kind == Kind::AppendEntriesReply {
-            self.silent_leader.on_reply(at, info.term);
+            self.silent_leader.on_reply_received(at, from, info.term);
         } else if info.term == state.term && info.kind == Kind::AppendEntries && state.role == Role::Follower
         {
             self.contacts[at.node.slot()].last_request = Request { at, from, term: info.term };
+            self.silent_leader.on_request_received(from, at.node);
         } else {
             self.on_receive_other(at, from, info, cluster, violations);
         }
@@ -104,8 +108,9 @@ impl Figure2Checkers {
                 stubborn_candidate::check_candidate(state.term, contacts.contact, violations);
             }
             contacts.last_request = Request { at, from, term: info.term };
+            self.silent_leader.on_request_received(from, at.node);
         } else if is_reply_to_leader {
-            self.silent_leader.on_reply(at, info.term);
+            self.silent_leader.on_reply_received(at, from, info.term);
         } else if info.kind != Kind::RequestVoteReply && name != "PreVoteReply" {
             // Any other message may wake a node that hibernates, or tell it to start an election.
             contacts.contact = Contact::None;
@@ -130,8 +135,18 @@ impl Figure2Checkers {
 
     /// Records an AppendEntries or an InstallSnapshot.
     #[inline]
-    pub(super) fn on_send_request(&mut self, at: At, term: Term) {
-        self.silent_leader.on_request(at, term);
+    pub(super) fn on_send_request(&mut self, at: At, to: NodeId, term: Term) {
+        self.silent_leader.on_request(at, to, term);
+    }
+
+    pub(super) fn on_duplicate(&mut self, from: NodeId, to: NodeId, kind: Kind) {
+        match kind.standard_name() {
+            "AppendEntries" | "InstallSnapshot" | "Heartbeat" => {
+                self.silent_leader.expect_extra_reply(from, to)
+            }
+            "AppendEntries reply" | "HeartbeatReply" => self.silent_leader.expect_extra_reply(to, from),
+            _ => {}
+        }
     }
 
     /// Records a reply to a leader's request.
@@ -143,6 +158,7 @@ impl Figure2Checkers {
         info: &MessageInfo,
         violations: &mut Findings,
     ) {
+        self.silent_leader.on_reply_sent(to, at.node);
         let contacts = &mut self.contacts[at.node.slot()];
         if contacts.last_request.is_answered_by(at, to, info.term) {
             violations.mark_exercised(OptionalCheck::LeaderContact);
@@ -196,8 +212,9 @@ impl Figure2Checkers {
             "PreVote" => self.on_send_pre_vote(at, term, cluster, violations),
             "PreVoteReply" => {}
             "TimeoutNow" => self.on_transfer(term),
+            "Heartbeat" => self.silent_leader.on_request(at, to, term.max(info.term)),
             // Any other message may serve as a heartbeat.
-            _ => self.silent_leader.on_request(at, term.max(info.term)),
+            _ => self.silent_leader.on_custom_message(at, to, term.max(info.term)),
         }
     }
 
@@ -224,7 +241,7 @@ impl Figure2Checkers {
         violations: &mut Findings,
     ) {
         let state = &cluster.0.last_observed[at.node.slot()].state;
-        if state.role == Role::Leader && state.term + 1 == term && state.term > self.transfer_term {
+        if state.role == Role::Leader && state.term < term && state.term > self.transfer_term {
             let heard_at = self.silent_leader.all_answered_at(at.node, state.term);
             restless_leader::check_election(at, term, heard_at, &self.timeouts, violations);
         }
@@ -235,11 +252,19 @@ impl Figure2Checkers {
                 && cluster.1.active_config(request.from).all_nodes() & at.node.bit() != 0
             {
                 let mut waited_until = waited_until(request.from);
+                let leader = &cluster.0.last_observed[request.from.slot()];
                 // The leader's last change of state may have added this node.
                 if cluster.1.has_dynamic_membership {
-                    waited_until = waited_until.max(cluster.0.last_observed[request.from.slot()].at.time);
+                    waited_until = waited_until.max(leader.at.time);
                 }
-                self.silent_leader.on_election(at, term, request, waited_until, &self.timeouts, violations);
+                let is_idle = leader.state.last_applied >= leader.state.last_index;
+                // A leader may report its committed configuration, and yet contact only the members of a later one.
+                let may_be_leaving = cluster.1.has_dynamic_membership && !is_idle;
+                // A late request, or a longer log, can keep one follower awake while its leader sleeps.
+                if !is_idle || self.hibernating_nodes & request.from.bit() == 0 {
+                    let excuses = (waited_until, may_be_leaving);
+                    self.silent_leader.on_election((at, term), request, excuses, &self.timeouts, violations);
+                }
             }
         }
         self.contacts[at.node.slot()].contact = Contact::None;

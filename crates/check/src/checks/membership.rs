@@ -29,15 +29,21 @@ impl Checks {
 
     /// Records that the node has acknowledged the membership change to `members` as complete.
     pub fn on_membership_ack(&mut self, at: At, members: Membership) {
-        let with_durable_nodes = |(index, prefix_hash)| ConfigDurability {
-            index,
-            durable_nodes: nodes_with_durable_prefix(&self.logs, index, prefix_hash),
-        };
-        let entries = self.deferred.config_entries.entries_with_config(members).map(with_durable_nodes);
+        let own_log = &self.logs[at.node.slot()];
+        let entries =
+            self.deferred.config_entries.entries_with_config(members).map(|(index, prefix_hash)| {
+                let is_own = [own_log.in_memory.hash_at(index), own_log.durable_hash_at(index)]
+                    .contains(&Some(prefix_hash));
+                let durable_nodes = nodes_with_durable_prefix(&self.logs, index, prefix_hash);
+                (is_own, ConfigDurability { index, durable_nodes })
+            });
         // Prefer an entry that is durable on a quorum. Other logs may hold entries with the same
-        // configuration that were never committed.
+        // configuration that were never committed, and that an abandoned configuration would count as durable.
         let durability = entries
-            .max_by_key(|entry| (self.quorums.is_quorum_in_any_config(entry.durable_nodes), entry.index));
+            .max_by_key(|(is_own, entry)| {
+                (self.quorums.is_quorum_in_any_config(entry.durable_nodes), *is_own, entry.index)
+            })
+            .map(|(_, entry)| entry);
         self.defer_check(at, DeferredCheck::MembershipAck(members, durability.unwrap_or_default()));
     }
 

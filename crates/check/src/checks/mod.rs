@@ -170,6 +170,7 @@ impl Checks {
         let log_change = self.track_log(at, &state, reported_change, replica);
         audit::check_recovered_log(at, &self.logs[at.node.slot()], state.changed_from, &mut self.violations);
         let step = self.observe_step(at, state, log_change);
+        self.persist_before_send.on_start(at.node);
         self.term_monotonicity.on_start(&step, &mut self.violations);
         self.election_features.stickiness.set_strict_lease(at.node, replica.has_strict_lease());
         if is_restart {
@@ -177,6 +178,7 @@ impl Checks {
         }
         self.check_observation(&step, replica);
         self.check_end_of_step(at, &state, replica);
+        self.quorums.restarting_nodes &= !at.node.bit();
     }
 
     /// Checks a message that a node sends. Call this before the network drops, delays or delivers it.
@@ -225,7 +227,7 @@ impl Checks {
 
     #[inline]
     fn on_send_as_leader(&mut self, at: At, to: NodeId, info: &MessageInfo) {
-        self.figure_2.on_send_request(at, info.term);
+        self.figure_2.on_send_request(at, to, info.term);
         if self.election_safety.on_send(at, to, info, &mut self.violations) {
             self.election_features.schedule_deferred_checks(at.node);
         }
@@ -234,9 +236,11 @@ impl Checks {
     #[inline(never)]
     fn on_send_vote_message(&mut self, at: At, to: NodeId, info: &MessageInfo) {
         self.election_quorum.on_send(at, to, info);
-        if info.kind == Kind::RequestVoteReply && info.granted == Some(true) {
+        if info.kind == Kind::RequestVote {
+            self.election_features.stickiness.on_term(at.node, info.term);
+        } else if info.granted == Some(true) {
             self.violations.mark_exercised(OptionalCheck::Votes);
-            self.election_features.stickiness.on_vote(at, to, &mut self.violations);
+            self.election_features.stickiness.on_vote(at, to, info.term, &mut self.violations);
             self.revoke_lease_grants(at, to, info.term);
         }
         let role = self.nodes.last_observed[at.node.slot()].state.role;
@@ -416,6 +420,7 @@ impl Checks {
             self.one_vote_per_term.forget_self_votes(at.node, first_term);
         }
         self.monotonicity.on_crash(at.node);
+        self.quorums.restarting_nodes |= at.node.bit();
         self.election_features.on_crash(at);
         self.figure_2.on_crash(at.node);
         self.deferred.on_crash(at.node);
@@ -673,7 +678,7 @@ impl Checks {
         self.check_pending_effects(at.node);
         let violations = &mut self.violations;
         if self.persist_before_send.has_unchecked_acks(at.node) {
-            self.persist_before_send.on_step(at, &self.logs[at.node.slot()], replica, violations);
+            self.persist_before_send.on_step(at, (&self.nodes, &self.logs), replica, violations);
         }
         self.monotonicity.check_contacted_peers(at, state, replica, (&self.nodes, &self.logs), violations);
         if self.election_features.has_deferred_checks(at.node) {

@@ -8,6 +8,7 @@ use crate::history::History;
 use crate::internal::exercised::{ExercisedChecks, OptionalCheck};
 use crate::linearize::{HistoryVerdict, check_history};
 use crate::markers::{Markers, RareEvent};
+use crate::observe::Kind;
 use crate::operation::Operation;
 use crate::property::Property;
 use crate::types::{Command, Index, NodeId};
@@ -92,7 +93,8 @@ impl Checks {
 
     /// Records that the network delivers a message for the second time.
     #[doc(hidden)]
-    pub fn on_duplicate(&mut self) {
+    pub fn on_duplicate(&mut self, from: NodeId, to: NodeId, kind: Kind) {
+        self.figure_2.on_duplicate(from, to, kind);
         self.violations.cause_tracker.has_duplicates = true;
     }
 

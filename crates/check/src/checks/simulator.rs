@@ -118,6 +118,10 @@ impl SimulatorFacts for Checks {
         self.figure_2.forget_contact(node);
     }
 
+    fn allow_hibernation(&mut self, node: NodeId) {
+        self.figure_2.hibernating_nodes |= node.bit();
+    }
+
     fn on_election(&mut self, at: At, term: Term, waited_until: &dyn Fn(NodeId) -> Nanos) {
         self.figure_2.on_election(at, term, (&self.nodes, &self.quorums), waited_until, &mut self.violations);
     }

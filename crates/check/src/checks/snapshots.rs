@@ -14,11 +14,45 @@ use crate::markers::RareEvent;
 use crate::membership::Membership;
 use crate::observe::Observe;
 use crate::property::Property;
-use crate::state::logs::LogChange;
-use crate::state::prefix_hashes::PrefixHashes;
+use crate::state::logs::{LogChange, TrackedLog};
+use crate::state::prefix_hashes::{PrefixHash, PrefixHashes};
 use crate::types::StateMachineState;
 use crate::types::{At, Entry, Index, NodeId, Term};
 use std::hash::Hasher;
+
+/// A log that has the entries which a snapshot covers.
+#[derive(Clone, Copy)]
+enum Source<'a> {
+    Memory(&'a PrefixHashes),
+    Disk(&'a TrackedLog),
+}
+
+impl Source<'_> {
+    fn hash_at(self, index: Index) -> Option<PrefixHash> {
+        match self {
+            Self::Memory(hashes) => hashes.hash_at(index),
+            Self::Disk(log) => log.durable_hash_at(index),
+        }
+    }
+
+    /// The last index that `log` has in common with this one, and the hashes after it, up to `last_index`.
+    fn difference_from(self, log: &PrefixHashes, last_index: Index) -> (Index, Vec<PrefixHash>) {
+        match self {
+            Self::Memory(hashes) => {
+                let common_index = log.common_index(hashes, last_index);
+                (common_index, hashes.hashes_between(common_index, last_index).to_vec())
+            }
+            Self::Disk(_) => {
+                let is_common = |index: &Index| log.hash_at(*index) == self.hash_at(*index);
+                let common_index = (1..=last_index).rfind(is_common).unwrap_or(0);
+                (
+                    common_index,
+                    (common_index + 1..=last_index).filter_map(|index| self.hash_at(index)).collect(),
+                )
+            }
+        }
+    }
+}
 
 impl Checks {
     /// Records a durable snapshot with this last index and term. `written_suffix` holds the entries written
@@ -32,24 +66,18 @@ impl Checks {
         written_suffix: Option<(Index, &[Entry])>,
         entries_after_snapshot: &[Entry],
     ) {
-        let Some(source_log) = self.log_with_entry(index, term) else {
-            // A sole voter can write, apply and compact an entry in one step, before the entry is observed.
-            if !self.is_durable_but_unobserved(at.node, index) {
-                return self.report_unknown_snapshot(at, index, term);
-            }
-            self.logs[at.node.slot()].write_durable(index + 1, entries_after_snapshot);
-            return;
+        let Some(source) = self.find_source(at.node, index, term) else {
+            return self.report_unknown_snapshot(at, index, term);
         };
         let node_log = &self.logs[at.node.slot()];
         // The node compacted its own log, so the durable prefix is unchanged.
-        if node_log.durable_hash_at(index) == source_log.hash_at(index)
+        if node_log.durable_hash_at(index) == source.hash_at(index)
             && node_log.write_would_end_at(written_suffix, index + entries_after_snapshot.len() as Index)
         {
             return self.on_durable(at, None, written_suffix);
         }
         // The snapshot came from another log, and replaces this disk's log where the two diverge.
-        let common_index = node_log.in_memory.common_index(source_log, index);
-        let prefix_hashes = source_log.hashes_between(common_index, index).to_vec();
+        let (common_index, prefix_hashes) = source.difference_from(&node_log.in_memory, index);
         let node_log = &mut self.logs[at.node.slot()];
         node_log.replace_disk_suffix(common_index, &prefix_hashes);
         node_log.write_durable(index + 1, entries_after_snapshot);
@@ -130,33 +158,24 @@ impl Checks {
     pub(crate) fn track_snapshot(&mut self, at: At, replica: &(impl Observe + ?Sized)) -> Option<LogChange> {
         let (index, term) = replica.snapshot();
         let memory_log = &self.logs[at.node.slot()].in_memory;
-        let Some(source_log) = self.log_with_entry(index, term) else {
-            // No observed log has the snapshot's last entry. That is valid only if the node wrote and compacted
-            // the entry within one step.
-            if !self.is_durable_but_unobserved(at.node, index) {
-                self.report_unknown_snapshot(at, index, term);
-                return None;
-            }
-            let previous_last_index = memory_log.last_index();
-            self.logs[at.node.slot()].recover_from_disk((index, term));
-            self.record_compacted_entries(at, index, term, replica.membership());
-            return Some(LogChange { from_index: previous_last_index + 1, previous_last_index });
+        let Some(source) = self.find_source(at.node, index, term) else {
+            self.report_unknown_snapshot(at, index, term);
+            return None;
         };
         // The node compacted its own log, which changes no entry.
-        if memory_log.hash_at(index) == source_log.hash_at(index) {
+        if memory_log.hash_at(index) == source.hash_at(index) {
             return None;
         }
-        // The snapshot came from another node, and replaces this node's log from where the logs diverge
-        // (§7).
-        let (common_index, previous_last_index) =
-            (memory_log.common_index(source_log, index), memory_log.last_index());
-        let prefix_hashes = source_log.hashes_between(common_index, index).to_vec();
+        // The snapshot replaces this node's log from where the logs diverge (§7).
+        let previous_last_index = memory_log.last_index();
+        let (common_index, prefix_hashes) = source.difference_from(memory_log, index);
         self.logs[at.node.slot()].replace_memory_suffix(common_index, &prefix_hashes);
+        self.record_compacted_entries(at, index, term, replica.membership());
         Some(LogChange { from_index: common_index + 1, previous_last_index })
     }
 
-    /// Passes to the Log Matching checker the entries up to `last_index` that a node appended and compacted
-    /// in one step, so that other nodes can install the snapshot and later entries are still checked.
+    /// Passes to the Log Matching checker the entries up to `last_index` that were compacted before any step
+    /// showed them, so that other nodes can install the snapshot and later entries are still checked.
     /// Only a leader creates entries, so they all have one term. Their commands are known because they
     /// were applied, or are the node's new configuration, `members`.
     fn record_compacted_entries(
@@ -183,26 +202,22 @@ impl Checks {
         }
     }
 
-    /// Finds a log with an entry of this term at this index, among the committed log and the nodes'
-    /// logs.
-    fn log_with_entry(&self, index: Index, term: Term) -> Option<&PrefixHashes> {
+    /// Finds a log with an entry of this term at this index, for a snapshot of `node`.
+    fn find_source(&self, node: NodeId, index: Index, term: Term) -> Option<Source<'_>> {
         let prefix_hash = match index {
             // Index 0 has no entry, and every log starts with the same empty prefix.
             0 => self.commits.prefix_hashes().hash_at(0),
             _ => self.log_matching.prefix_hash_at(index, term),
-        }?;
-        let logs = self.logs.iter().map(|log| &log.in_memory);
-        std::iter::once(self.commits.prefix_hashes())
-            .chain(logs)
-            .find(|log| log.hash_at(index) == Some(prefix_hash))
-    }
-
-    /// Returns true if the node's disk has an entry at `index` that was never observed in any log. A
-    /// sole voter can write an entry, apply it and take a snapshot in one step. Only its disk then
-    /// shows which entries the snapshot covers.
-    fn is_durable_but_unobserved(&self, node: NodeId, index: Index) -> bool {
-        let durable_hash = self.logs[node.slot()].durable_hash_at(index);
-        durable_hash.is_some_and(|prefix_hash| self.log_matching.entry(index, prefix_hash).is_none())
+        };
+        // An entry is known once it is written. The step that wrote it may not have ended, or may have compacted it too.
+        let mut disks = std::iter::once(&self.logs[node.slot()]).chain(&self.logs).map(Source::Disk);
+        let Some(prefix_hash) = prefix_hash else {
+            let is_unobserved = |prefix_hash| self.log_matching.entry(index, prefix_hash).is_none();
+            return disks.find(|disk| disk.hash_at(index).is_some_and(is_unobserved));
+        };
+        let memories =
+            std::iter::once(self.commits.prefix_hashes()).chain(self.logs.iter().map(|log| &log.in_memory));
+        memories.map(Source::Memory).chain(disks).find(|source| source.hash_at(index) == Some(prefix_hash))
     }
 
     /// Reports a live replica whose snapshot ends at an entry that no log ever had, even if the replica
@@ -213,7 +228,7 @@ impl Checks {
         let is_observed_index = (1..=self.log_matching.last_index()).contains(&index);
         if is_observed_index
             && self.log_matching.prefix_hash_at(index, term).is_none()
-            && !self.is_durable_but_unobserved(at.node, index)
+            && self.find_source(at.node, index, term).is_none()
         {
             self.report_unknown_snapshot(at, index, term);
         }

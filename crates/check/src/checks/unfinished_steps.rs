@@ -62,7 +62,7 @@ impl Checks {
         if self.has_led(at, &state) && self.nodes.leader_mask & at.node.bit() == 0 {
             self.leader_completeness.check_new_leader(at, state.term, log, &mut self.violations);
         }
-        self.persist_before_send.on_step(at, log, replica, &mut self.violations);
+        self.persist_before_send.on_step(at, (&self.nodes, &self.logs), replica, &mut self.violations);
         self.election_features.on_step(at, &state, replica, log, &mut self.violations);
         // These checks count quorums and compare commits, so they need the configuration and the commits that were observed.
         if replica.membership().is_none_or(|members| members == self.quorums.active_config(at.node))

@@ -124,6 +124,8 @@ pub(super) fn statement_name(statement: &Statement) -> &'static str {
         StoodAfterSilence { .. } => "StoodAfterSilence",
         StoodWithLog { .. } => "StoodWithLog",
         VotedWithLog { .. } => "VotedWithLog",
+        NeglectedFollower { .. } => "NeglectedFollower",
+        AcknowledgedOtherEntry { .. } => "AcknowledgedOtherEntry",
     }
 }
 
@@ -259,6 +261,8 @@ mod tests {
             (StoodAfterSilence { term: 0, after: 0 }, "StoodAfterSilence"),
             (StoodWithLog { term: 0, index: 0 }, "StoodWithLog"),
             (VotedWithLog { candidate: NODE, term: 0, index: 0 }, "VotedWithLog"),
+            (NeglectedFollower { term: 0, follower: NODE }, "NeglectedFollower"),
+            (AcknowledgedOtherEntry { leader: NODE, term: 0, index: 0 }, "AcknowledgedOtherEntry"),
         ];
         for (statement, name) in released_names {
             assert_eq!(statement_name(&statement), name, "{statement:?}");

@@ -22,7 +22,9 @@ const BEYOND_LOG: &str = ", which is beyond its own log";
 const STALE_REQUEST: &str = ", which it must reject";
 const EARLY_ELECTION: &str = ", before an election timeout could elapse";
 const STILL_LEADING: &str = ", although it leads and its followers answer";
-const SILENCE: &str = " in which its leader sent nothing";
+const SILENCE: &str = " in which its leader sent it nothing";
+const SAVED_SILENCE: &str = " in which its leader sent nothing";
+const OTHER_ENTRY: &str = ", whose log does not have that entry";
 const OUTDATED_CANDIDATE: &str = ", which is more up to date";
 
 /// Returns a heading for a violation with this sentence, if its property's heading would mislead. Saved
@@ -41,6 +43,8 @@ pub fn specific_heading(sentence: &str) -> Option<&'static str> {
         (EARLY_ELECTION, "election just after hearing from the leader"),
         (STILL_LEADING, "leader started an election"),
         (SILENCE, "leader sent no heartbeats"),
+        (SAVED_SILENCE, "leader sent no heartbeats"),
+        (OTHER_ENTRY, "acknowledged entry differs from the leader's"),
         (OUTDATED_CANDIDATE, "vote for a candidate with an outdated log"),
     ];
     headings.into_iter().find(|(ending, _)| sentence.ends_with(ending)).map(|(_, heading)| heading)
@@ -443,6 +447,18 @@ impl fmt::Display for Evidence {
             }
             FellSilent { term, has_sent: false } => {
                 write!(f, "{node} became leader of term {term}, and sent nothing")
+            }
+            NeglectedFollower { term, follower } => {
+                write!(
+                    f,
+                    "{node}, leader of term {term}, sent only to others than {follower} after this step"
+                )
+            }
+            AcknowledgedOtherEntry { leader, term, index } => {
+                write!(
+                    f,
+                    "{node} acknowledged its entry {index} to {leader}, leader of term {term}{OTHER_ENTRY}"
+                )
             }
             StoodAfterSilence { term, after } => {
                 write!(

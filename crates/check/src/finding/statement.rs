@@ -281,12 +281,16 @@ pub enum Statement {
     StoodSoon { term: Term, after: Nanos },
     /// The leader of `term` sent its last request or, if `has_sent` is false, was elected and sent none.
     FellSilent { term: Term, has_sent: bool },
-    /// The node started an election `after` virtual nanoseconds in which its leader sent nothing.
+    /// The node started an election `after` virtual nanoseconds in which its leader sent it nothing.
     StoodAfterSilence { term: Term, after: Nanos },
     /// The node is a candidate, with a log whose last entry has this term and index.
     StoodWithLog { term: Term, index: Index },
     /// The node granted a vote. The last durable entry of its own log has this term and index.
     VotedWithLog { candidate: NodeId, term: Term, index: Index },
+    /// From this step on, the leader of `term` sent its messages only to others than `follower`.
+    NeglectedFollower { term: Term, follower: NodeId },
+    /// The node acknowledged `index` to the `leader` of `term`, whose log lacks the entry that the node has there.
+    AcknowledgedOtherEntry { leader: NodeId, term: Term, index: Index },
 }
 
 /// The part of its state that a node wrongly changed while handling a pre-vote request.
@@ -352,6 +356,7 @@ impl Statement {
             | LeadsWithout { index, .. }
             | LeaderCommitted { index, .. }
             | Acknowledged { index, .. }
+            | AcknowledgedOtherEntry { index, .. }
             | Holds { index, .. }
             | Committed { index }
             | CommittedDurably { index }

@@ -16,8 +16,11 @@ pub trait SimulatorFacts {
     fn on_election_timer_reset(&mut self, at: At);
 
     /// Records an event after which a node may rightly start an election early: the end of a pause or a disk stall, a new
-    /// connection, or a client's request to a node that does not lead.
+    /// connection, or a request to a node that does not lead.
     fn on_wake_up(&mut self, node: NodeId);
+
+    /// Records that a started node declares that it may fall silent as an idle leader.
+    fn allow_hibernation(&mut self, node: NodeId);
 
     /// Checks the reason for an election, before `on_send` gets its RequestVote. `waited_until` tells when a node was
     /// last paused or waiting for its disk.

@@ -31,6 +31,8 @@ pub(crate) struct QuorumTracker {
     pub(crate) initial_config: Membership,
     /// A bitmask of the nodes whose disks have been wiped, and which may not know the initial configuration.
     pub(crate) wiped_nodes: u64,
+    /// A bitmask of the nodes that have crashed, and have not finished a step since.
+    pub(crate) restarting_nodes: u64,
 }
 
 impl QuorumTracker {
@@ -43,6 +45,7 @@ impl QuorumTracker {
         self.active_configs.clear();
         self.active_configs.resize(node_count as usize, [self.last_commit_config; 2]);
         self.known_configs.clear();
+        self.restarting_nodes = 0;
         (self.committed_config_indexes, self.wiped_nodes) = ([0; 2], 0);
     }
 
@@ -102,12 +105,22 @@ impl QuorumTracker {
     pub(crate) fn is_election_quorum(&self, node: NodeId, votes: u64) -> bool {
         // The step that elected the node may also have changed its configuration, so accept either the old
         // or the new configuration.
-        self.active_configs[node.slot()].iter().any(|members| self.sizes.is_election_quorum(*members, votes))
+        self.configs_around_step(node).any(|members| self.sizes.is_election_quorum(*members, votes))
+    }
+
+    /// A node that uses only committed configurations forgets that the last one is committed when it crashes. If it was the
+    /// only voter before, its first step can win, commit, and adopt that configuration again, so no step shows the earlier one.
+    fn config_at_restart(&self, node: NodeId) -> Option<&Membership> {
+        let previous = &self.previous_committed_config;
+        (self.restarting_nodes & node.bit() != 0
+            && previous.voters | previous.outgoing == node.bit()
+            && !self.sizes.is_election_quorum(self.committed_config, !node.bit()))
+        .then_some(previous)
     }
 
     /// The node's configurations after and before its last observed step.
-    pub(crate) fn configs_around_step(&self, node: NodeId) -> [Membership; 2] {
-        self.active_configs[node.slot()]
+    pub(crate) fn configs_around_step(&self, node: NodeId) -> impl Iterator<Item = &Membership> {
+        self.active_configs[node.slot()].iter().chain(self.config_at_restart(node))
     }
 
     /// The node's active configuration.
@@ -144,9 +157,10 @@ impl QuorumTracker {
             .chain(self.active_configs.iter().flatten())
             .filter(|_| !is_leader);
         let mut candidate_configs =
-            self.active_configs[node.slot()].iter().chain(other_configs).chain([&self.committed_config]);
+            self.configs_around_step(node).chain(other_configs).chain([&self.committed_config]);
         let quorum_config =
             candidate_configs.find(|members| self.sizes.is_commit_quorum(**members, durable_nodes)).copied();
+        drop(candidate_configs);
         self.last_commit_config = quorum_config.unwrap_or(self.last_commit_config);
         quorum_config.is_some()
     }

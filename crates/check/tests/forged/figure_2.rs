@@ -150,10 +150,89 @@ fn leader_must_not_let_a_follower_time_out() {
         timeout_after(100, |_| (), 0).assert_no_violation();
         // The leader waits for its disk or for a reply, a client wakes the follower, or the follower's clock is fast.
         timeout_after(200, |_| (), 190 * MS).assert_no_violation();
-        timeout_after(200, |harness| harness.send(1, 3, append_entries(1, 0, 0)), 0).assert_no_violation();
+        timeout_after(200, |harness| harness.send(1, 2, append_entries(1, 0, 0)), 0).assert_no_violation();
         timeout_after(200, |harness| harness.checks.on_wake_up(N2), 0).assert_no_violation();
         timeout_after(200, |harness| harness.checks.set_min_election_timeout(N1, 300 * MS), 0)
             .assert_no_violation();
+    }
+}
+
+#[test]
+fn leader_must_not_leave_out_one_follower() {
+    let election_after = |prepare: fn(&mut Harness), each_round: fn(&mut Harness)| {
+        let mut harness = cluster_with_leader();
+        send_heartbeats(&mut harness, 2);
+        prepare(&mut harness);
+        for _ in 0..4 {
+            wait(&mut harness, 50);
+            harness.send(1, 3, append_entries(1, 0, 0));
+            each_round(&mut harness);
+        }
+        start_election(&mut harness, 2, 2, 0);
+        harness
+    };
+    let harness = election_after(|_| (), |_| ());
+    assert!(
+        harness.assert_only_violation(Property::StaysWithLeader).facts[0].text.contains("others than n2")
+    );
+    // n3 may relay a custom message, and a leader that hibernates may have told n2 to sleep.
+    election_after(|_| (), |harness| harness.send(1, 3, named("Relay", 1, None))).assert_no_violation();
+    election_after(|harness| harness.checks.allow_hibernation(N1), |_| ()).assert_no_violation();
+}
+
+#[test]
+fn no_other_reply_makes_up_for_a_lost_request() {
+    let extra_replies: [fn(&mut Harness); 4] = [
+        |harness| harness.receive(1, 3, append_ack(1, 0)),
+        |harness| {
+            harness.checks.on_duplicate(N2, N1, append_ack(1, 0).kind);
+            harness.receive(1, 2, append_ack(1, 0));
+        },
+        |harness| {
+            harness.checks.on_duplicate(N1, N2, append_entries(1, 0, 0).kind);
+            exchange(harness, 2, 1, append_entries(1, 0, 0), append_ack(1, 0));
+            harness.receive(1, 2, append_ack(1, 0));
+        },
+        |harness| {
+            harness.send(2, 1, append_ack(1, 0));
+            harness.receive(1, 2, append_ack(1, 0));
+        },
+    ];
+    for (extra_reply, is_lost) in extra_replies.into_iter().flat_map(|reply| [(reply, true), (reply, false)])
+    {
+        let mut harness = cluster_with_leader();
+        send_heartbeats(&mut harness, 2);
+        extra_reply(&mut harness);
+        if is_lost {
+            harness.send(1, 2, append_entries(1, 0, 0));
+        }
+        wait(&mut harness, 200);
+        start_election(&mut harness, 2, 2, 0);
+        assert_eq!(harness.checks.findings().is_empty(), is_lost);
+    }
+}
+
+#[test]
+fn follower_acknowledges_only_entries_of_its_leader() {
+    for (leader_log, follower_log, follower_term, is_allowed) in [
+        (&[(1, 1), (2, 2)][..], &[(1, 1), (2, 2)][..], 2, true),
+        (&[(1, 1), (2, 2)], &[(1, 1), (1, 3)], 2, false),
+        (&[(1, 1)], &[(1, 1), (1, 3)], 2, false),
+        // The leader's step may not have ended, or a later leader has replaced the entry during the fsync.
+        (&[(1, 1)], &[(1, 1), (2, 2)], 2, true),
+        (&[(1, 1), (2, 2)], &[(1, 1), (3, 3)], 3, true),
+    ] {
+        let mut harness = cluster();
+        harness.set_durable_log(1, 1, &leader_log[..1]);
+        harness.elect(1, 2, &[3]);
+        harness.set_durable_log(1, 2, &leader_log[1..]);
+        harness.persist_term(2, follower_term, None);
+        harness.set_role(2, Role::Follower, follower_term);
+        harness.set_durable_log(2, 1, follower_log);
+        harness.send(2, 1, append_ack(2, 2));
+        harness.finish_step(2);
+        let violation = harness.checks.findings().violation_of(Property::Monotonicity);
+        assert_eq!(violation.is_none(), is_allowed, "{leader_log:?}, {follower_log:?}");
     }
 }
 

@@ -413,10 +413,10 @@ fn match_index_must_not_decrease_or_reach_next_index() {
             ],
         ),
         (
-            (3, 3),
+            (4, 4),
             [
-                "n1, leader of term 1, has matchIndex 3 for n2",
-                "n1, leader of term 1, has nextIndex 3 for n2; it must exceed matchIndex",
+                "n1, leader of term 1, has matchIndex 4 for n2",
+                "n1, leader of term 1, has nextIndex 4 for n2; it must exceed matchIndex",
             ],
         ),
     ] {
@@ -433,6 +433,11 @@ fn match_index_must_not_decrease_or_reach_next_index() {
             expected_lines
         );
     }
+    // A late rejection may lower nextIndex to any index (figure 2).
+    let mut harness = leader_with_progress((3, 1));
+    harness.send(1, 2, append_entries(1, 0, 0));
+    harness.finish_step(1);
+    harness.assert_no_violation();
 }
 
 #[test]

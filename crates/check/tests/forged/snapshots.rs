@@ -148,11 +148,12 @@ fn durable_snapshot_that_matches_no_nodes_log_is_rejected() {
 #[test]
 fn snapshot_of_entry_overwritten_on_all_nodes_is_rejected() {
     let mut harness = committed_cluster();
-    harness.set_log(1, 4, &[(2, 9)]);
+    harness.set_durable_log(1, 4, &[(2, 9)]);
     harness.persist_snapshot(3, (4, 1), &[]);
     harness.assert_violated(Property::LeaderAppendOnly);
     assert!(harness.checks.findings().invariant_violations().is_empty(), "n2 has it");
-    harness.set_log(2, 4, &[(2, 9)]);
+    harness.set_durable_log(2, 4, &[(2, 9)]);
+    harness.persist_log(3, 4, &entries(&[(2, 9)]));
     harness.persist_snapshot(3, (4, 1), &[]);
     harness.assert_violated(Property::Audit);
 }

@@ -542,6 +542,7 @@ fn violates_monotonicity(history: &HistoryPrefix<'_>) -> bool {
     let max_match_index = |peer: usize| {
         states_as_leader
             .clone()
+            .skip(1)
             .map(|(_, _, observed_state)| observed_state.peer_progress[peer].0)
             .max()
             .unwrap_or(0)
@@ -549,7 +550,9 @@ fn violates_monotonicity(history: &HistoryPrefix<'_>) -> bool {
     let peers = contacted_peers(history, node);
     peers.into_iter().any(|peer| {
         let (match_index, next_index) = state.peer_progress[peer];
-        match_index < max_match_index(peer) || next_index <= match_index
+        let earlier_index = max_match_index(peer);
+        match_index < earlier_index
+            || (0 < earlier_index && earlier_index < match_index && next_index <= match_index)
     })
 }
 

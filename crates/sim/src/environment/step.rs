@@ -162,12 +162,20 @@ impl Environment {
         self.digest.add_words(pack_time_and_node(at), u64::from(to.0) << 4 | 7);
         if self.checks_enabled {
             self.checks.on_transfer_request(at, to);
+            self.wake_up_unless_leader(at.node);
         }
         self.record_admin_event(
             at,
             AdminEvent::TransferAsked,
             RecordDetail { peer: to, ..RecordDetail::default() },
         );
+    }
+
+    /// An administrator's request may wake a follower that hibernates, as a client's may.
+    fn wake_up_unless_leader(&mut self, node: NodeId) {
+        if self.observations[node.slot()].role != Role::Leader {
+            self.checks.on_wake_up(node);
+        }
     }
 
     /// Records that a step handles the request to take a snapshot.
@@ -199,6 +207,7 @@ impl Environment {
         let members = Membership::from_command(command).unwrap_or_default();
         if self.checks_enabled {
             self.checks.on_membership_request(at, members);
+            self.wake_up_unless_leader(at.node);
         }
         self.record_admin_event(at, AdminEvent::ChangeAsked, membership_trace_detail(members));
     }
@@ -228,10 +237,17 @@ impl Environment {
             None => process.draw_election_timeout(observation.term, observation.role, &self.timing),
             Some(timeout) => timeout,
         };
+        self.before_election_timer_change(node);
         self.set_timer(node, TimerId::ELECTION, timeout);
         self.checks.on_election_timer_reset(self.current_step_of(node));
-        // Handling a pre-vote request must not change the receiver's state, including its timer.
-        if self.checks.may_be_handling_pre_vote(node) {
+    }
+
+    /// A pre-vote request must not postpone an election. It may start the timer of a node that hibernates.
+    #[inline]
+    pub(crate) fn before_election_timer_change(&mut self, node: NodeId) {
+        if self.checks.may_be_handling_pre_vote(node)
+            && self.processes[node.slot()].timer_state_mut(TimerId::ELECTION).is_set()
+        {
             self.checks.on_pre_vote_side_effect(node, Changed::ElectionTimer);
         }
     }

@@ -13,8 +13,8 @@ use whitewater_sim::run::{Runner, Settings, Simulation};
 const PRE_VOTE_REQUEST: u64 = message_names::FIRST_NAMED_MESSAGE + 3;
 
 /// n1 sends a PreVote request to n2. Depending on the "case" option, n2 replies (0), rewrites its
-/// unchanged term and vote (1), votes for n1 (2), or resets its election timer. The write that n2 makes
-/// at startup may not be durable yet.
+/// unchanged term and vote (1), votes for n1 (2), resets its election timer (3), or starts a timer that was
+/// not running (4). The write that n2 makes at startup may not be durable yet.
 #[inline(never)]
 pub(super) fn answers_a_pre_vote(
     node: &mut ScriptedNode,
@@ -24,7 +24,12 @@ pub(super) fn answers_a_pre_vote(
     let hard_state_with_vote = |vote| Some(HardState { term: 1, vote });
     match event {
         None if node.id.0 == 0 => effects.send(NodeId(1), &PRE_VOTE_REQUEST),
-        None => effects.write(hard_state_with_vote(None), None),
+        None => {
+            effects.write(hard_state_with_vote(None), None);
+            if node.script_case == 3 {
+                effects.set_election_timer();
+            }
+        }
         Some(Event::Message { .. }) if node.id.0 == 1 => match node.script_case {
             0 => effects.send(NodeId(0), &0),
             1 => effects.write(hard_state_with_vote(None), None),
@@ -53,6 +58,11 @@ fn pre_vote_violation_details(script_case: u64) -> Option<Vec<String>> {
 #[test]
 fn pre_vote_handler_that_leaves_term_and_vote_unchanged_passes() {
     assert_eq!((pre_vote_violation_details(0), pre_vote_violation_details(1)), (Some(vec![]), Some(vec![])));
+}
+
+#[test]
+fn pre_vote_may_wake_a_node_whose_timer_is_stopped() {
+    assert_eq!(pre_vote_violation_details(4), Some(vec![]));
 }
 
 #[test]

@@ -9,6 +9,7 @@ use crate::why::priority::Priority;
 use crate::why::replication::append_entries::ReceivedAppend;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Entry, Index, NodeId};
+use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 use whitewater_sim::trace::{DiskState, RecordKind};
 
 impl Explainer<'_> {
@@ -177,10 +178,19 @@ impl Explainer<'_> {
     fn blame_unrequested_truncation(&mut self, node: NodeId, index: Index, entry: Entry, time_point: Moment) {
         let state = self.recording.state(node, time_point.saturating_sub(1));
         let role_clause = if state.role == Role::Leader { " while leader" } else { "" };
+        // A follower may drop a conflicting entry in memory, and save that only with its next write.
+        let may_be_late_write =
+            self.verdict.system == EXTERNAL_SYSTEM && state.role == Role::Leader && entry.term < state.term;
+        let remedy = if may_be_late_write {
+            " (only its writes are visible, unless it reports its log in memory; if it had dropped that entry as a \
+             follower, report `log`, in Go with `ShowLog`)"
+        } else {
+            ""
+        };
         let text = (
             LineTopic::Log,
             format!(
-                "{node} deletes {} from its own log{role_clause}{}",
+                "{node} deletes {} from its own log{role_clause}{}{remedy}",
                 format_entry(index, entry),
                 self.describe_trigger(node, time_point)
             ),

@@ -6,6 +6,7 @@
 
 pub(crate) mod early_election;
 pub(crate) mod later_term;
+pub(crate) mod matching_ack;
 pub(crate) mod prev_log_index;
 pub(crate) mod requested_vote;
 pub(crate) mod restless_leader;

@@ -9,7 +9,7 @@ use crate::property::Property;
 use crate::state::timeouts::Timeouts;
 use crate::types::{At, Nanos, Term};
 
-/// Checks a leader that requests votes for `term`, the one after its own.
+/// Checks a leader that requests votes for a later `term` than its own.
 pub(crate) fn check_election(
     at: At,
     term: Term,
