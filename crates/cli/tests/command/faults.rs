@@ -158,7 +158,7 @@ fn fast_candidate_that_hears_no_vote_is_named_as_the_excuse() {
         timeline: [{ at: "0s", do: { drift: { node: "n1", rate: 2.4 } }, standing: true },
         { at: "0s", do: { drop: { to: "n1" } }, standing: true }]"#;
     let output = output_of(&folder_with("deaf-candidate", timeline), "run a.json --seed 10", 0);
-    assert_says(&output, &["each vote for it restarts"]);
+    assert_says(&output, &["bad timing: a standing `drift` changes the timeouts of n1"]);
 }
 
 #[test]

@@ -451,11 +451,22 @@ fn crashes_of_the_recovery_check_decide_no_expectation() {
 fn standing_delay_excuses_only_a_stall_that_ends_with_it() {
     let fields = r#""run_for": "3s", "timeline": [{ "at": "1s", "do": { "delay": { "takes": "400ms" } }, "standing": true }]"#;
     let folder = Folder::new("control", fields);
-    folder.expect(0, "run a.json --seeds 10", &["recovery not checked in 10 runs"]);
+    let text = folder.expect(0, "run a.json --seeds 10", &["recovery not checked in 10 runs"]);
+    assert!(text.contains("prevents it); RECOVERY NEVER CHECKED in a"), "{text}");
     folder.expect(
         3,
         "run a.json --seeds 10 --bug votes-once-and-for-all",
-        &["0 runs passed", "the check ended them"],
+        &["0 runs passed", "the check made the timing good"],
+    );
+}
+
+#[test]
+fn stall_that_needs_bad_timing_passes_with_a_note_about_its_cause() {
+    let fields = standing(&[r#"{ "drop": { "to": "n3" } }"#, r#"{ "delay": { "takes": "70ms" } }"#]);
+    Folder::new("deaf-rival", &fields).expect(
+        0,
+        "run a.json --seeds 20 --bug resets-timer-on-any-rpc",
+        &["recovery not checked", "resets its election timer when it refuses a vote"],
     );
 }
 

@@ -159,6 +159,13 @@ impl Distribution {
         }
     }
 
+    /// The duration that half of the samples exceed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn median(&self) -> Nanos {
+        self.sample(1 << 31)
+    }
+
     /// The largest possible sample.
     #[must_use]
     pub fn max(&self) -> Nanos {

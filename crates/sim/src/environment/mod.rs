@@ -307,6 +307,16 @@ impl Environment {
         latency.saturating_mul(2).saturating_add(sync_latency)
     }
 
+    /// Makes each link and disk that can take longer than `max` take between half of it and `max`.
+    pub(crate) fn cap_latencies(&mut self, max: Nanos) {
+        for latency in self.network.latencies_mut().chain([&mut self.sync_latency]) {
+            if Distribution::max(latency) > max {
+                *latency = Distribution::uniform(max / 2, max);
+            }
+        }
+        self.mean_latency_cache.take();
+    }
+
     /// How long a sync takes on average.
     pub(crate) fn mean_sync_latency(&self) -> Nanos {
         self.mean_latencies().1
@@ -423,12 +433,12 @@ impl Environment {
     }
 
     pub(crate) fn cancel_timer(&mut self, node: NodeId, timer: TimerId) {
-        let process = &mut self.processes[node.slot()];
-        process.timer_state_mut(timer).cancel();
         if timer == TimerId::ELECTION {
+            self.before_election_timer_change(node);
             // Otherwise an earlier request in this step would arm the timer again when the step ends.
-            process.election_timer_requested = false;
+            self.processes[node.slot()].election_timer_requested = false;
         }
+        self.processes[node.slot()].timer_state_mut(timer).cancel();
     }
 
     /// Applies `commands` to the state machine of `node`, each at its log index. Uses a fast path for

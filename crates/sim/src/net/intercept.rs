@@ -412,7 +412,7 @@ impl Interceptor {
     }
 
     /// The longest scripted delay from `from` to `to` of the kinds that `is_included` accepts.
-    pub(crate) fn longest_delay(
+    fn longest_delay(
         &self,
         from: NodeId,
         to: NodeId,

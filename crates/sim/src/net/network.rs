@@ -13,6 +13,7 @@ use crate::net::tcp::MIN_RETRANSMISSION_TIMEOUT;
 use crate::ratio::scale_floor;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Nanos, NodeId, Term};
+use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::{Chance, Key, KeyGenerator, mix, uniform_between};
 use whitewater_scenario::plan::{Direction, LinkPlan, NetworkPlan};
 
@@ -116,6 +117,19 @@ impl Network {
     /// The default link plan, followed by the per-link overrides.
     pub(crate) fn link_plans(&self) -> impl Iterator<Item = &LinkPlan> {
         self.link_plans.iter()
+    }
+
+    pub(crate) fn latencies_mut(&mut self) -> impl Iterator<Item = &mut Distribution> {
+        self.link_plans.iter_mut().map(|plan| &mut plan.latency)
+    }
+
+    pub(crate) fn median_latency(&self, from: NodeId, to: NodeId) -> Nanos {
+        let link = &self.links[from.slot() * self.node_count + to.slot()];
+        scale_floor(
+            self.link_plans[usize::from(link.plan_index)].latency.median(),
+            link.latency_scale_ppm,
+            UNSCALED_LATENCY_PPM,
+        )
     }
 
     /// The sequence number of the last message sent from one node to another.

@@ -225,6 +225,13 @@ impl AdminRequestLog {
         self.finalize_transfers();
     }
 
+    /// Returns true if the election after the last transfer request was won by its target, later than `since`.
+    pub(crate) fn has_elected_last_target(&self, since: Nanos) -> bool {
+        self.transfers.last().is_some_and(|transfer| {
+            transfer.next_election.is_some_and(|(node, time)| node == transfer.target && time > since)
+        })
+    }
+
     /// Stops waiting for the transfers requested so far, so that later elections do not complete them.
     pub(crate) fn finalize_transfers(&mut self) {
         self.finalized_transfer_count = self.transfers.len();

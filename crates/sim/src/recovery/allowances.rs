@@ -110,7 +110,10 @@ impl Recovery {
             Allowance::LongQueue => {
                 view.max_queued_work_time() > view.election_timeouts_to_nanos(LONG_QUEUE_TIMEOUTS)
             }
-            Allowance::ElectsOnDemand => view.leader().is_none() && !self.has_active_candidate(view),
+            Allowance::ElectsOnDemand => {
+                view.leader().is_none_or(|leader| may_be_lost_to_sleepers(view, leader))
+                    && !self.has_active_candidate(view)
+            }
             // Sleep explains a follower that is behind, but not a leader that has work of its own left.
             Allowance::Hibernation(leader) => {
                 // A leader cannot know that a follower has lost its commit index in a restart.
@@ -148,6 +151,12 @@ impl Recovery {
             }
         }
     }
+}
+
+/// Returns true if the leader is cut off from a quorum that may be asleep, and so would not notice.
+pub(super) fn may_be_lost_to_sleepers(view: &ClusterView<'_>, leader: NodeId) -> bool {
+    view.declarations.has_ability(leader, Ability::Hibernates)
+        && !view.can_commit_with(leader, view.healthy_nodes())
 }
 
 fn is_transfer_slow(view: &ClusterView<'_>) -> bool {

@@ -15,8 +15,8 @@ pub(crate) trait Controls {
 
     /// Ends the faults of disks and clocks, except for permanent ones.
     fn repair_nodes(&mut self);
-    /// Ends the standing message filters and drifts. Returns the longest delay, for which messages may still be in flight.
-    fn end_filters_and_drifts(&mut self) -> Nanos;
+    /// Ends standing faults, and caps each latency and fsync. Returns the longest delay, for which messages may still be in flight.
+    fn relieve(&mut self, relief: Relief, max_latency: Nanos) -> Nanos;
     /// Crashes `kept_down_nodes`, and resumes or restarts all others.
     fn run_all_except(&mut self, kept_down_nodes: u64);
     fn crash_nodes(&mut self, nodes: u64);
@@ -43,6 +43,15 @@ pub(crate) trait Controls {
     /// Returns true if the scenario expects a final configuration or a finished request, which a probe could bring about.
     fn has_fragile_expectations(&self) -> bool;
     fn announce(&mut self, milestone: Milestone);
+}
+
+/// What a control run changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Relief {
+    /// No `delay`, `drift` or `duplicate`, and no slow link or disk.
+    GoodTiming,
+    /// No `drop` or `hold` either.
+    NoFilters,
 }
 
 /// A point in the recovery check that matters to the scenario's expectations and requests.

@@ -6,6 +6,7 @@
 //! distinct causes.
 
 use crate::record::admin_requests::AdminCounts;
+use crate::recovery::Recovery;
 use crate::recovery::allowances::{
     NO_FLOW_CONTROL_REASON, NO_SPARE_NODE_REASON, SLOW_IN_KIT_REASON, STANDING_FAULT_REASON,
     WIPED_FOLLOWER_REASON,
@@ -13,8 +14,7 @@ use crate::recovery::allowances::{
 use crate::recovery::skip_reasons::nodes_ignoring_candidates;
 use crate::recovery::stage::RecoveryStage;
 use crate::recovery::stall::Stall;
-use crate::recovery::stall_text::{FAILED_CONTROL, IGNORED_VOTES, UNACKNOWLEDGED_WINNER, is_same_stall};
-use crate::recovery::{CheckVariant, Recovery};
+use crate::recovery::stall_text::{IGNORED_VOTES, UNACKNOWLEDGED_WINNER, is_same_stall};
 use crate::verdict::RecoveryOutcome;
 use crate::view::ClusterView;
 use crate::view::delivery_times::MessageClass;
@@ -82,11 +82,6 @@ impl Recovery {
         }
     }
 
-    /// Returns the reason why the stage or the probe that has timed out could not pass. A saved stall has none.
-    pub(super) fn find_excuse(&self, view: &ClusterView<'_>) -> Option<String> {
-        self.find_liveness_skip_reason(view).filter(|_| !self.is_saved_stall(view))
-    }
-
     pub(super) fn is_saved_stall(&self, view: &ClusterView<'_>) -> bool {
         // The saved run may have had an excuse for an earlier stage.
         self.saved_stall.as_ref().is_some_and(|saved| {
@@ -95,27 +90,37 @@ impl Recovery {
     }
 
     /// The violation's text says how long the check waited, what blocked recovery, and which quorum was available.
-    fn liveness_violation(&self, view: &ClusterView<'_>) -> Finding {
+    pub(super) fn liveness_violation(&self, view: &ClusterView<'_>) -> Finding {
         // If the simulator's retry of an unfinished request (a probe) failed, report that failure instead.
         if let Some(probe_failure) = &self.probes.failure {
             return probe_failure.finding.clone();
         }
         let at = self.stage_start;
         let wait_duration_text = format_duration(view.environment.now - at.time);
-        let control_text = self
-            .testable_excuse_at
-            .filter(|_| self.variant == CheckVariant::EndsFiltersAndDrifts)
-            .map(|time| {
-                format!("; {FAILED_CONTROL}, because the check ended them at {}", format_duration(time))
-            });
         let text = format!(
-            "{} within {wait_duration_text}: {}, {}{}",
+            "{} within {wait_duration_text}: {}, {}{}{}",
             Stall::Recovery.title(),
             self.describe_stall(view),
             self.describe_healthy_quorum(view),
-            control_text.unwrap_or_default()
+            self.control.describe_failure().unwrap_or_default(),
+            self.describe_silent_follower(view).unwrap_or_default()
         );
         Finding { property: Property::Progress, at, facts: vec![Fact::new(at, text)] }
+    }
+
+    /// Names the remedy for a design like etcd's, whose leader learns of a later term only from vote requests.
+    fn describe_silent_follower(&self, view: &ClusterView<'_>) -> Option<String> {
+        let (leader, term) = view.leader_and_term()?;
+        let since = Some(self.diagnosis_window_start(view));
+        let ignores_leader = |node: &NodeId| {
+            view.environment.observations[node.slot()].term > term
+                && view.delivery_times.last_delivery_time(leader, *node) > since
+                && view.delivery_times.last_delivery_time(*node, leader) <= since
+        };
+        let node = nodes_in_mask(view.required_followers(leader)).find(ignores_leader)?;
+        Some(format!(
+            "; {node} is in a later term, and no rejection from it reaches {leader} (if it ignores earlier terms by design, list a known failure)"
+        ))
     }
 
     fn describe_healthy_quorum(&self, view: &ClusterView<'_>) -> String {

@@ -30,13 +30,13 @@
 
 pub(crate) mod allowances;
 mod capacity;
+mod control_run;
 pub(crate) mod controls;
 mod convergence;
 pub(crate) mod diagnosis;
 mod load;
 mod passive_stages;
 mod probes;
-mod rivals;
 mod skip_reasons;
 mod stage;
 pub mod stall;
@@ -44,13 +44,15 @@ pub(crate) mod stall_text;
 #[cfg(test)]
 mod tests;
 mod time_limits;
+pub(crate) mod timing;
 
 use crate::active_faults::{ActiveFault, NodeFault};
 use crate::environment::Environment;
 use crate::monitors::lag::Suspects;
 use crate::node::selection::pick_random_nodes;
-use crate::recovery::allowances::{Allowance, NO_FAILOVER_REASON};
+use crate::recovery::allowances::{Allowance, NO_FAILOVER_REASON, may_be_lost_to_sleepers};
 use crate::recovery::capacity::CapacityCheck;
+use crate::recovery::control_run::ControlRun;
 use crate::recovery::controls::{Controls, Milestone};
 use crate::recovery::convergence::{NoOpStreakStart, no_op_streak_start};
 use crate::recovery::passive_stages::PassiveStageState;
@@ -64,6 +66,7 @@ use whitewater_scenario::draws::{KeyGenerator, KeyPurpose};
 use whitewater_scenario::internal::{chaos_actions, timeline_actions};
 use whitewater_scenario::plan::{Action, Plan};
 use whitewater_scenario::predicate::StateDependencies;
+use whitewater_scenario::text::nodes_in_mask;
 
 /// The maximum number of times that a run repeats a recovery stage because a new leader has no
 /// entry from its own term.
@@ -76,8 +79,10 @@ pub(crate) enum CheckVariant {
     Usual,
     /// It keeps no node down before its first write, so that it cannot decide the scenario's expectations.
     StartsWithAllNodes,
-    /// It ends the standing message filters and drifts instead of accepting them as an excuse. This is that excuse's control.
-    EndsFiltersAndDrifts,
+    /// It ends bad timing or message filters instead of accepting them as an excuse; see `control_run`.
+    Control,
+    /// The same for the excuse of a probe.
+    ProbeControl,
 }
 
 /// The state of the recovery check.
@@ -86,8 +91,7 @@ pub(crate) struct Recovery {
     variant: CheckVariant,
     /// The stall of a capsule. It had no excuse when it was saved, and so gets none now.
     saved_stall: Option<Finding>,
-    /// When a standing message filter or `drift` first seemed to explain a stall.
-    pub(crate) testable_excuse_at: Option<Nanos>,
+    pub(crate) control: ControlRun,
     /// The highest durable term of any node when the recovery phase began.
     highest_term_at_start: Term,
     /// The write that the simulator sent to test liveness, which must complete. `None` before the
@@ -153,27 +157,10 @@ impl Recovery {
             if self.stage_repeat_count < MAX_STAGE_REPEATS && self.new_leader_needs_write(view) {
                 self.stage_repeat_count += 1;
                 self.repeat_stage(cluster);
-            } else if let Some(reason) = self.find_excuse(view) {
-                if self.testable_excuse_at.is_none() && self.has_testable_excuse(view) {
-                    self.testable_excuse_at = Some(view.environment.now);
-                    if self.variant == CheckVariant::EndsFiltersAndDrifts {
-                        return self.repeat_stage_without_excuse(cluster);
-                    }
-                }
-                self.excuse_stage(cluster, reason);
             } else {
-                self.outcome = Some(RecoveryOutcome::Stalled);
+                self.time_out_stage(cluster);
             }
         }
-    }
-
-    fn repeat_stage_without_excuse(&mut self, cluster: &mut dyn Controls) {
-        let delay = cluster.end_filters_and_drifts();
-        self.repeat_stage(cluster);
-        // On an ordered connection, new messages wait behind the delayed ones.
-        self.deadline = self.deadline.saturating_add(delay);
-        let time_left = self.deadline - cluster.view().environment.now;
-        cluster.set_timer(time_left);
     }
 
     /// Excuses a stage that has timed out, and begins the next one that the fault does not rule out.
@@ -214,15 +201,6 @@ impl Recovery {
             && new_leader.is_some_and(|(leader, _)| self.allows(view, Allowance::NoInitialEntry(leader)))
     }
 
-    /// Ends the recovery phase, because the cluster did not recover or serve a retried request in time.
-    fn fail_stage(&mut self, view: &ClusterView<'_>) {
-        // A timeout is a liveness violation only if no injected fault explains it.
-        let reason = self.find_excuse(view);
-        self.outcome =
-            Some(if reason.is_some() { RecoveryOutcome::Impossible } else { RecoveryOutcome::Stalled });
-        self.excuse = self.excuse.take().or(reason);
-    }
-
     /// Restarts the current recovery stage: the cluster must complete a new write and catch up again.
     fn repeat_stage(&mut self, cluster: &mut dyn Controls) {
         self.begin_write_stage(cluster, self.stage);
@@ -261,6 +239,13 @@ impl Recovery {
 
     /// Sends a new write, and begins a recovery stage in which the cluster must complete that write.
     fn begin_write_stage(&mut self, cluster: &mut dyn Controls, stage: RecoveryStage) {
+        let view = &cluster.view();
+        // The write follows hints, so it might only ever reach that leader and its remaining followers.
+        if view.leader().is_some_and(|leader| may_be_lost_to_sleepers(view, leader))
+            && let Some(node) = nodes_in_mask(view.largest_connected_quorum(view.healthy_nodes())).next()
+        {
+            cluster.send_burst(&[(node, false)]);
+        }
         let test_write = cluster.send_test_write();
         self.begin_stage(cluster, stage, Some(test_write));
     }
@@ -269,6 +254,9 @@ impl Recovery {
     fn begin_stage(&mut self, cluster: &mut dyn Controls, stage: RecoveryStage, test_write: Option<Command>) {
         let view = &cluster.view();
         assert!(!self.has_ended(), "{stage:?} would begin after the end of the check");
+        assert!(stage >= self.stage, "{stage:?} would follow {:?}", self.stage);
+        assert_eq!(test_write.is_some(), stage >= RecoveryStage::FirstWrite, "{stage:?} and its write");
+        assert!(!self.probes.is_active(), "{stage:?} would begin during a probe");
         let time_limit = self.stage_timeout(view, stage);
         self.stage = stage;
         self.test_write = test_write;
@@ -349,6 +337,7 @@ impl Recovery {
             }
             return self.begin_write_stage(cluster, RecoveryStage::FirstWrite);
         }
+        assert!(view.leader().is_some() && self.has_met_commit_requirement(view), "{stage:?} has not passed");
         cluster.announce(Milestone::ForcesElections);
         // Begin the first remaining stage that applies: a probe, the crash stage, or the final restart.
         let has_next_stage = stage == RecoveryStage::FirstWrite

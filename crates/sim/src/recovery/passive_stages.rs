@@ -162,7 +162,7 @@ impl Recovery {
         }
     }
 
-    /// Returns true if a node that could win has requested votes in this stage, or may be too busy to.
+    /// Returns true if a node that could win has asked the quorum for votes in this stage, or may be too busy to.
     pub(super) fn has_active_candidate(&self, view: &ClusterView<'_>) -> bool {
         let stage_start_time = self.stage_start.time;
         let requests = [MessageClass::VoteRequest, MessageClass::PreVoteRequest];
@@ -170,7 +170,7 @@ impl Recovery {
             || view.delivery_times.any_delivered_after(
                 stage_start_time,
                 view.electable_nodes(),
-                view.live_nodes(),
+                view.largest_connected_quorum(view.healthy_nodes()),
                 &requests,
             )
     }
@@ -208,9 +208,8 @@ impl Recovery {
 
     fn poll_again_or_fail(&mut self, cluster: &mut dyn Controls, is_past_deadline: bool) {
         let view = &cluster.view();
-        // The deadline has passed and no reason to skip the stage applies, so the stage has failed.
         if is_past_deadline {
-            return self.fail_stage(view);
+            return self.time_out_stage(cluster);
         }
         self.passive_stages.previous_leader_last_index =
             view.leader().map_or(0, |leader| view.environment.observations[leader.slot()].last_index);
@@ -222,7 +221,7 @@ impl Recovery {
         self.poll_stage_after(cluster, delay);
     }
 
-    fn skip_to_write_stage(&mut self, cluster: &mut dyn Controls, reason: &'static str) {
+    pub(super) fn skip_to_write_stage(&mut self, cluster: &mut dyn Controls, reason: &'static str) {
         self.passive_stages.inconclusive_reason = Some(reason);
         cluster.stop_clients();
         self.begin_write_stage(cluster, RecoveryStage::FirstWrite);

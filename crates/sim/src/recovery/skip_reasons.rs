@@ -1,12 +1,11 @@
 //! Decides whether an injected fault explains why the cluster did not recover. If so, the liveness
 //! check is skipped instead of failed.
 //!
-//! The reason for skipping must name a fault that is still active and that explains the stall.
+//! The reason for skipping must name a fault that is still active, and that was seen to cause the stall. For bad timing,
+//! see `timing`.
 
-use crate::active_faults::{ActiveFault, NodeFault};
 use crate::options::StandardOption;
 use crate::recovery::Recovery;
-use crate::recovery::rivals::explain_stall_by_rival;
 use crate::view::ClusterView;
 use crate::view::delivery_times::MessageClass;
 use crate::view::health::format_node_set;
@@ -29,149 +28,6 @@ impl Recovery {
             .flatten()
             .or_else(|| self.explain_stall_by_wipe(view))
             .or_else(|| self.explain_disruption_by_removed_nodes(view))
-            .or_else(|| self.explain_stall_by_clocks(view))
-            .or_else(|| explain_stall_by_rival(self, view))
-    }
-
-    /// Returns true if a standing message filter or `drift` may be what excuses the stall.
-    pub(super) fn has_testable_excuse(&self, view: &ClusterView<'_>) -> bool {
-        view.faults.iter().any(ActiveFault::is_filter)
-            || view.faults.standing(NodeFault::DRIFT) != 0
-                && self.explain_stall_by_clocks(view).or_else(|| explain_stall_by_rival(self, view)).is_some()
-    }
-
-    fn explain_stall_by_clocks(&self, view: &ClusterView<'_>) -> Option<String> {
-        self.explain_elections_by_clocks(view)
-            .or_else(|| self.explain_fast_deaf_candidate(view))
-            .or_else(|| self.explain_fast_deaf_winner(view))
-    }
-
-    /// Explains endless elections by a standing `drift` under which no heartbeat arrives in time (§5.6).
-    fn explain_elections_by_clocks(&self, view: &ClusterView<'_>) -> Option<String> {
-        let (drifting_nodes, timing) = (view.faults.standing(NodeFault::DRIFT), &view.plan.timing);
-        let running_nodes = view.healthy_nodes() & view.live_nodes();
-        if drifting_nodes == 0 || self.stable_leader_with_quorum(view).is_some() {
-            return None;
-        }
-        let still_sends = |node: NodeId, classes: &[MessageClass]| {
-            view.delivery_times.any_delivered_after(
-                self.diagnosis_window_start(view),
-                node.bit(),
-                running_nodes,
-                classes,
-            )
-        };
-        // Denying a vote does not restart the timer (figure 2), so no fast candidate explains why nobody else campaigns.
-        let only_denies_votes = |voter: NodeId| {
-            drifting_nodes & voter.bit() == 0
-                && still_sends(voter, &[MessageClass::VoteRefusal])
-                && !still_sends(
-                    voter,
-                    &[MessageClass::VoteGrant, MessageClass::VoteRequest, MessageClass::PreVoteRequest],
-                )
-                && !still_sends(voter, &MessageClass::SENT_BY_LEADER)
-        };
-        // A scripted delay is the same for every heartbeat, so only the rest of a round trip widens their gaps.
-        let jitter = view.environment.mean_round_trip();
-        let is_too_fast_to_win =
-            |node| view.on_clock_of(node, view.longest_electable_round_trip()) <= view.round_trip();
-        // A node that times out early and wins ends the elections itself.
-        let would_lead_undisturbed = |node: NodeId| {
-            let heartbeat_gap = view.on_clock_of(node, timing.heartbeat) + jitter;
-            let is_patient = |other| {
-                view.are_connected(node, other)
-                    && view.on_clock_of(other, timing.election_timeout_min)
-                        > heartbeat_gap.max(view.round_trip())
-            };
-            view.electable_nodes() & node.bit() != 0
-                && view.on_clock_of(node, timing.election_timeout_min) > view.round_trip()
-                && nodes_in_mask(running_nodes & !node.bit()).all(is_patient)
-        };
-        // If its vote requests are blocked, its refusals still depose each leader and candidate.
-        let spreads_its_terms = |node: NodeId, other: NodeId| {
-            still_sends(node, &[MessageClass::VoteRequest])
-                || !view.are_connected(node, other)
-                    && still_sends(node, &[MessageClass::AppendRejected, MessageClass::VoteRefusal])
-        };
-        let times_out = |&(node, leader): &(NodeId, NodeId)| {
-            // A fast clock disrupts any leader. A slow one matters only while its node keeps winning.
-            let has_led = still_sends(leader, &[MessageClass::Heartbeat, MessageClass::AppendWithEntries]);
-            let heartbeat =
-                if has_led { view.on_clock_of(leader, timing.heartbeat) } else { timing.heartbeat };
-            drifting_nodes & (node.bit() | if has_led { leader.bit() } else { 0 }) != 0
-                && spreads_its_terms(node, leader)
-                && !only_denies_votes(leader)
-                && !would_lead_undisturbed(node)
-                && (view.on_clock_of(node, timing.election_timeout_min) <= heartbeat + jitter
-                    || is_too_fast_to_win(node))
-        };
-        let with_others =
-            |node: NodeId| nodes_in_mask(running_nodes & !node.bit()).map(move |other| (node, other));
-        let (node, _) = nodes_in_mask(running_nodes).flat_map(with_others).find(times_out)?;
-        let when = if is_too_fast_to_win(node) {
-            "within a round trip in most elections"
-        } else {
-            "between two heartbeats of a leader"
-        };
-        Some(format!("a standing `drift` makes {node} time out {when} (§5.6)"))
-    }
-
-    /// Explains the lack of a leader by a candidate that takes the others' votes, but cannot hear them. Each vote restarts
-    /// the voter's timer (figure 2), and a standing `drift` or `duplicate` makes the next request arrive before it expires.
-    fn explain_fast_deaf_candidate(&self, view: &ClusterView<'_>) -> Option<String> {
-        let (drifting_nodes, timeout) =
-            (view.faults.standing(NodeFault::DRIFT), view.plan.timing.election_timeout_min);
-        if view.leader().is_some() {
-            return None;
-        }
-        let (healthy_nodes, since) = (view.healthy_nodes(), self.diagnosis_window_start(view));
-        let is_faster = |candidate: NodeId, voter: NodeId| {
-            drifting_nodes & (candidate.bit() | voter.bit()) != 0
-                && view.on_clock_of(candidate, timeout) < view.on_clock_of(voter, timeout)
-        };
-        let holds_back = |candidate: NodeId, voter: NodeId| {
-            (is_faster(candidate, voter)
-                || view.environment.interceptor.repeats_vote_requests(candidate, voter))
-                && view.environment.processes[voter.slot()].disk.hard_state().vote == Some(candidate)
-                && view.delivery_times.any_delivered_after(
-                    since,
-                    candidate.bit(),
-                    voter.bit(),
-                    &[MessageClass::VoteRequest],
-                )
-        };
-        let candidate = nodes_in_mask(healthy_nodes).find(|&candidate| {
-            let voters = view.nodes_where(|voter| holds_back(candidate, voter));
-            let peers = view.nodes_where(|peer| view.are_connected(candidate, peer)) & healthy_nodes;
-            voters != 0
-                && !view.membership.quorum_sizes.is_election_quorum(view.membership_of_node(candidate), peers)
-                && view.largest_connected_quorum(healthy_nodes & !voters) == 0
-        })?;
-        let cause = match view.nodes().any(|voter| is_faster(candidate, voter)) {
-            true => "`drift` makes it time out first",
-            false => "`duplicate` repeats its requests",
-        };
-        Some(format!(
-            "{candidate} is not connected to a quorum, but a standing {cause}, and each vote for it restarts the voter's timer (§5.2)"
-        ))
-    }
-
-    /// Explains why a node that cannot commit wins every election: a standing `drift` makes it time out while the slower
-    /// nodes still follow it, so these neither campaign nor, with CheckQuorum, vote for another node.
-    fn explain_fast_deaf_winner(&self, view: &ClusterView<'_>) -> Option<String> {
-        let (counters, timing) = (&view.environment.counters, &view.plan.timing);
-        let (winner, 2..) = counters.winning_streak? else { return None };
-        let rivals = view.healthy_nodes() & !winner.bit();
-        let is_always_later = |rival: NodeId| {
-            view.faults.standing(NodeFault::DRIFT) & (winner.bit() | rival.bit()) != 0
-                && view.on_clock_of(rival, timing.election_timeout_min)
-                    >= view.on_clock_of(winner, timing.election_timeout_max)
-        };
-        let slow_nodes = rivals & view.nodes_where(is_always_later);
-        (counters.last_election_at > self.diagnosis_window_start(view)
-            && !view.can_commit_with(winner, view.healthy_nodes())
-            && slow_nodes != 0 && view.largest_connected_quorum(rivals & !slow_nodes) == 0)
-        .then(|| format!("{winner} cannot commit, but a standing `drift` lets it win again before the election timeout of {} expires (§5.2)", format_node_set(slow_nodes)))
     }
 
     /// Returns true if the stage would pass without the followers that were wiped in the leader's term.
@@ -206,9 +62,15 @@ impl Recovery {
             let Membership { voters, outgoing, .. } = view.membership_of_node(node);
             state.term > term_at_start
                 && (state.role == Role::Candidate || (voters | outgoing) & node.bit() != 0)
+                && view.delivery_times.any_delivered_after(
+                    self.stage_start.time,
+                    node.bit(),
+                    members,
+                    &[MessageClass::VoteRequest],
+                )
         };
         let disrupting_nodes = view.nodes_where(starts_elections) & !members;
-        (disrupting_nodes != 0).then(|| {
+        (disrupting_nodes != 0 && self.stable_leader_with_quorum(view).is_none()).then(|| {
             format!(
                 "without CheckQuorum, the elections of removed {} keep deposing the leader (thesis §4.2.3)",
                 format_node_set(disrupting_nodes)

@@ -1,11 +1,11 @@
 //! The stages of the recovery phase, described in the `recovery` module.
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum RecoveryStage {
     /// Faults have ended, but the scenario's `capacity` still applies, and its clients still run.
+    #[default]
     Capacity,
     /// Faults have ended, and the scenario's clients still run.
-    #[default]
     UnderLoad,
     /// The clients have stopped.
     Idle,

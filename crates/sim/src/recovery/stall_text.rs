@@ -27,7 +27,9 @@ pub(super) const UNACKNOWLEDGED_WINNER: &str =
 
 pub(super) const IGNORED_VOTES: &str = "vote requests are ignored by";
 
-pub(super) const FAILED_CONTROL: &str = "no standing message filter or `drift` excuses that";
+pub(super) const FAILED_FILTER_CONTROL: &str = "no standing message filter or `drift` excuses that";
+
+pub(super) const FAILED_TIMING_CONTROL: &str = "bad timing does not excuse that";
 
 /// Returns true if `found` is the stall that an earlier run has saved. An edit of the system changes its numbers, and
 /// another release may change its words.
@@ -35,8 +37,9 @@ pub(super) fn is_same_stall(saved: &Finding, found: &Finding) -> bool {
     let (Some(saved_fact), Some(fact)) = (saved.facts.first(), found.facts.first()) else { return true };
     let without_numbers = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "");
     // A control run repeats its stage at the step at which the usual run begins the next one.
-    let is_same_stage = saved.at.step == found.at.step
-        && saved_fact.text.contains(FAILED_CONTROL) == fact.text.contains(FAILED_CONTROL);
+    let controls =
+        |text: &str| [FAILED_FILTER_CONTROL, FAILED_TIMING_CONTROL].map(|words| text.contains(words));
+    let is_same_stage = saved.at.step == found.at.step && controls(&saved_fact.text) == controls(&fact.text);
     is_same_stage || without_numbers(&saved_fact.text) == without_numbers(&fact.text)
 }
 

@@ -172,7 +172,7 @@ impl Controls for FakeCluster {
     fn announce(&mut self, _: Milestone) {}
     forbidden! {
         crash_nodes(u64);
-        end_filters_and_drifts() -> Nanos;
+        relieve(controls::Relief, Nanos) -> Nanos;
         restart_nodes(u64);
         restore_capacity();
         lift_capacity(bool);

@@ -10,7 +10,7 @@ use crate::active_faults::NodeFault;
 use crate::recovery::Recovery;
 use crate::recovery::stage::RecoveryStage;
 use crate::view::ClusterView;
-use whitewater_check::types::{Nanos, NodeId};
+use whitewater_check::types::Nanos;
 use whitewater_scenario::text::nodes_in_mask;
 
 /// The base time limit of a recovery stage, in maximum election timeouts.
@@ -62,8 +62,7 @@ pub(super) fn default_stage_timeout(view: &ClusterView<'_>, backlog_size: u64) -
     // A range of election timeouts narrower than a round trip makes repeated split votes likely (§5.2). A round trip
     // above the min election timeout defeats many elections too.
     let limit_in_election_timeouts = if (1..min_timeout_range).contains(&timeout_range)
-        || timeout_range > 0
-            && (round_trip >= timing.election_timeout_min || favours_disruption(view, round_trip))
+        || timeout_range > 0 && round_trip >= timing.election_timeout_min
     {
         SPLIT_VOTE_LIMIT_ELECTION_TIMEOUTS
     } else if has_membership_changes {
@@ -77,20 +76,4 @@ pub(super) fn default_stage_timeout(view: &ClusterView<'_>, backlog_size: u64) -
         .map(|node| view.on_clock_of(node, limit))
         .fold(limit, Nanos::max)
         .saturating_add(backlog_time)
-}
-
-/// Returns true if standing faults give a node that cannot win the time to spoil most elections with its next term.
-fn favours_disruption(view: &ClusterView<'_>, round_trip: Nanos) -> bool {
-    view.nodes().any(|rival| {
-        let timeout = view.on_clock_of(rival, view.plan.timing.election_timeout_min);
-        let spoils = |candidate: NodeId| {
-            if view.are_connected(rival, candidate) {
-                view.vote_request_exchange(rival, candidate) >= timeout
-            } else {
-                view.is_deaf_to(rival, candidate) && view.can_send_any_message(rival, candidate)
-            }
-        };
-        // Otherwise an election and a commit both fit into its timeout.
-        round_trip.saturating_mul(2) >= timeout && view.nodes().filter(|node| *node != rival).any(spoils)
-    })
 }

@@ -495,10 +495,7 @@ impl<S: System> Simulation<S> {
         };
         self.open_questions = OpenQuestions {
             expectations: world.unsettled_expectations(),
-            has_testable_excuse: driver
-                .recovery
-                .as_ref()
-                .is_some_and(|recovery| recovery.testable_excuse_at.is_some()),
+            control: driver.recovery.as_ref().and_then(|recovery| recovery.control.needed),
         };
         let excuse = driver.recovery.as_ref().and_then(|recovery| recovery.excuse.clone());
         let recovery =

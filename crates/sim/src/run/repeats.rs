@@ -4,6 +4,7 @@
 //! long as the scenario says. A repetition takes the place of the usual run only if it fails, so that the trace shows why,
 //! or if it reaches the caller's limit of events, so that the caller knows that the result is incomplete.
 
+use crate::recovery::timing::may_need_control;
 use crate::recovery::{CheckVariant, may_keep_nodes_down};
 use crate::replica::{System, Unsupported};
 use crate::run::window::TraceWindow;
@@ -14,16 +15,16 @@ use crate::world::expectations::claim_key;
 use crate::world::scene::RunObserver;
 use whitewater_check::exemptions::Cause;
 use whitewater_check::property::Property;
-use whitewater_scenario::internal::{Claim, claims_of, deadline_of, timeline_actions};
-use whitewater_scenario::plan::{Action, Plan, Quantifier, TrafficAction};
+use whitewater_scenario::internal::{Claim, claims_of, deadline_of};
+use whitewater_scenario::plan::{Plan, Quantifier};
 
 /// What the usual check has left undecided.
 #[derive(Debug, Default)]
 pub(super) struct OpenQuestions {
     /// The keys of the expectations that were still open when the check kept nodes down.
     pub(super) expectations: Vec<String>,
-    /// Whether a standing message filter or `drift` has excused a stage.
-    pub(super) has_testable_excuse: bool,
+    /// The control run that an excuse needs.
+    pub(super) control: Option<CheckVariant>,
 }
 
 /// What the repetitions have found.
@@ -46,7 +47,8 @@ impl<S: System> Simulation<S> {
         let window = self.next_window.take();
         if !may_leave_questions(&plan) {
             let verdict = self.run_once(plan, settings, observer, window, CheckVariant::Usual)?;
-            debug_assert!(self.open_questions.expectations.is_empty(), "{:?}", self.open_questions);
+            let questions = &self.open_questions;
+            debug_assert!(questions.expectations.is_empty() && questions.control.is_none(), "{questions:?}");
             return Ok(verdict);
         }
         // An observer sees only one run, so it waits until it is known which.
@@ -84,13 +86,12 @@ impl<S: System> Simulation<S> {
             return Ok(Answers::default());
         }
         let is_cut_short = |repetition: &Verdict| repetition.events >= settings.max_events;
-        if questions.has_testable_excuse && !self.exemptions.waives(Property::Progress) {
-            let variant = CheckVariant::EndsFiltersAndDrifts;
+        if let Some(variant) = questions.control.filter(|_| !self.exemptions.waives(Property::Progress)) {
             let control = self.run_once(plan.clone(), settings, None, None, variant)?;
-            if control.settling == RecoveryOutcome::Stalled
-                || control.violation.is_some()
-                || is_cut_short(&control)
-            {
+            // A control run that ends early, as in a message storm, has shown no recovery.
+            let has_recovered =
+                matches!(control.settling, RecoveryOutcome::Settled | RecoveryOutcome::Impossible);
+            if !has_recovered || control.violation.is_some() || is_cut_short(&control) {
                 return Ok(Answers { variant, ..Answers::default() });
             }
         }
@@ -130,15 +131,8 @@ fn may_leave_questions(plan: &Plan) -> bool {
         }
         Claim::Violates(_) | Claim::LeaderWithin(_) | Claim::Bound(_) => false,
     };
-    let is_filter_or_drift = |action: &Action| {
-        matches!(
-            action,
-            Action::Drift(..) | Action::Intercept(..) | Action::Traffic(TrafficAction::Intercept(..))
-        )
-    };
     plan.settles
-        && (timeline_actions(plan).any(|entry| entry.entry.standing && is_filter_or_drift(entry.action))
-            || may_keep_nodes_down(plan) && claims_of(plan).any(can_stay_open))
+        && (may_need_control(plan) || may_keep_nodes_down(plan) && claims_of(plan).any(can_stay_open))
 }
 
 /// The settings for a run of which only the results matter.

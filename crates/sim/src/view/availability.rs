@@ -28,9 +28,11 @@ impl ClusterView<'_> {
             })
     }
 
-    /// Returns true if `node` as leader would have a quorum of available nodes, and no clock drifts permanently.
+    /// Returns true if `node` as leader would have a quorum of available nodes, and no node that others hear has a drifting clock.
     pub(crate) fn can_serve_requests(&self, node: NodeId) -> bool {
-        self.faults.standing(NodeFault::DRIFT) == 0
+        let is_heard = |sender| self.nodes().any(|to| to != sender && self.can_send_any_message(sender, to));
+        !nodes_in_mask(self.faults.standing(NodeFault::DRIFT))
+            .any(|drifting| drifting == node || is_heard(drifting))
             && self.can_commit_with(node, self.nodes_available_to(node))
     }
 

@@ -1,7 +1,8 @@
 //! Records the design choices that nodes have shown, as evidence for the allowances of the recovery check.
 
+use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Observation, Observe, Role};
-use whitewater_check::types::NodeId;
+use whitewater_check::types::{Entry, NodeId};
 
 /// What the nodes have shown about their design in this run, as bitmasks of nodes.
 #[derive(Clone, Copy, Debug, Default)]
@@ -26,7 +27,18 @@ impl ObservedDesign {
         // A faulty node may report an index beyond its log, so read only an entry that this step has appended.
         let has_appended_one =
             state.changed_from == Some(state.last_index) && state.last_index > replica.snapshot().0;
-        if has_appended_one && replica.entry(state.last_index).command.is_none() {
+        // Some leaders append one only to finish a membership change. A sole voter commits that change in the same step.
+        let may_be_changing_members = || {
+            let mut uncommitted = state.commit_index.max(replica.snapshot().0) + 1..state.last_index;
+            let is_config = |index| replica.entry(index).command.and_then(Membership::from_command).is_some();
+            replica.membership().is_some_and(|members| {
+                members.is_joint() || state.commit_index >= state.last_index || uncommitted.any(is_config)
+            })
+        };
+        if has_appended_one
+            && replica.entry(state.last_index) == (Entry { term: state.term, command: None })
+            && !may_be_changing_members()
+        {
             self.appends_no_op |= node.bit();
         }
     }

@@ -1,12 +1,11 @@
 //! The simulator's view of a recovering cluster: which nodes are healthy, which are connected, and
 //! whether they contain a quorum.
 
+use crate::environment::Environment;
 use crate::net::intercept::LinkBlockingCriteria;
 use crate::node::disk::DiskCondition;
-use crate::options::StandardOption;
 use crate::view::ClusterView;
 use crate::view::quorum::find_connected_quorum;
-use whitewater_check::observe::Kind;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::text::nodes_in_mask;
 
@@ -76,51 +75,21 @@ impl ClusterView<'_> {
         faults
     }
 
-    /// The criteria for treating a link as blocked. Long delays count, because Raft guarantees progress
-    /// only if a round trip is shorter than most election timeouts (§5.6).
+    /// The criteria for treating a link as blocked. A delay blocks it if every election would time out before a reply (§5.6).
     fn link_blocking_criteria(&self) -> LinkBlockingCriteria<'_> {
-        let timing = &self.plan.timing;
-        // Without scripted faults the limit is not needed, and this runs often.
-        let max_delay = if self.environment.interceptor.is_idle() {
-            timing.election_timeout_min
-        } else {
-            // Only if every clock is slow does any leader have more time.
-            let limit = self.longest_electable_round_trip();
-            let slowed_limit = self.nodes().map(|node| self.on_clock_of(node, limit)).min().unwrap_or(0);
-            let spare_time = slowed_limit.max(limit).saturating_sub(self.environment.mean_round_trip());
-            spare_time.max(timing.election_timeout_min)
-        };
-        // A leader may step down sooner than that. What it declares includes the heartbeats at which it asks and looks.
-        let patience = self
-            .nodes()
-            .filter(|_| !self.environment.interceptor.is_idle())
-            .filter_map(|node| Some((node, self.replica(node)?.leads_unheard()?)));
-        let round_trips = patience.map(|(node, time)| {
-            let round_trip = time.saturating_sub(3 * timing.heartbeat).max(time / 2);
-            // A fast clock makes it give up sooner still.
-            round_trip.min(self.on_clock_of(node, round_trip))
-        });
+        let mut max_round_trip = self.plan.timing.election_timeout_max;
+        // Only if every clock is slow does any leader have more time. This runs often, and matters only with scripted faults.
+        if !self.environment.interceptor.is_idle() {
+            let timeouts = self.nodes().map(|node| self.on_clock_of(node, max_round_trip));
+            max_round_trip = timeouts.min().unwrap_or(0).max(max_round_trip);
+        }
         LinkBlockingCriteria {
-            max_round_trip: round_trips.fold(max_delay, Nanos::min),
+            max_round_trip,
             is_ordered: self.environment.connections.are_enabled(),
             include_votes: true,
             states: &self.environment.observations,
             block_before_first_match: false,
         }
-    }
-
-    /// The longest round trip with which elections still succeed often enough for the recovery check's time limit.
-    ///
-    /// The winner must not time out while its votes arrive, nor a voter before the first heartbeat. So each of `k` nodes
-    /// needs a timeout above the round trip. If that leaves out `1.5/k` of their range, then all have one in about
-    /// a fifth of the elections. Split votes take their share of those.
-    pub(crate) fn longest_electable_round_trip(&self) -> Nanos {
-        let timing = &self.plan.timing;
-        // With PreVote, a voter that times out deposes nobody.
-        let has_pre_vote = self.nodes().all(|node| StandardOption::PreVote.is_on(&self.plan.system, node));
-        let node_count = if has_pre_vote { 3 } else { self.plan.nodes.max(3) };
-        let range = timing.election_timeout_max - timing.election_timeout_min;
-        timing.election_timeout_min + range / 2 * 3 / u64::from(node_count)
     }
 
     /// A mean round trip with its fsync, on the slowest link that a standing `delay` does not block.
@@ -137,15 +106,13 @@ impl ClusterView<'_> {
         mean + delays.filter(|delay| *delay < criteria.max_round_trip).max().unwrap_or(0)
     }
 
-    /// The mean time for a vote request to go each way between two nodes. A candidate needs that long to learn its
-    /// rival's term, and to reach it with a later one.
-    pub(crate) fn vote_request_exchange(&self, a: NodeId, b: NodeId) -> Nanos {
-        let criteria =
-            LinkBlockingCriteria { block_before_first_match: true, ..self.link_blocking_criteria() };
-        let delay = |from, to| {
-            self.environment.interceptor.longest_delay(from, to, criteria, |kind| kind == Kind::RequestVote)
-        };
-        self.environment.mean_round_trip().saturating_add(delay(a, b)).saturating_add(delay(b, a))
+    /// The median time for a request, an fsync and the reply, with the standing delays.
+    pub(crate) fn median_round_trip(&self, from: NodeId, to: NodeId) -> Nanos {
+        let Environment { network, interceptor, sync_latency, .. } = self.environment;
+        let delay = interceptor.round_trip_delay(from, to, self.link_blocking_criteria());
+        [network.median_latency(from, to), sync_latency.median(), network.median_latency(to, from)]
+            .into_iter()
+            .fold(delay, Nanos::saturating_add)
     }
 
     /// Returns true if messages from one node to another are delayed for so long that they count as blocked.
@@ -158,17 +125,6 @@ impl ClusterView<'_> {
         from == to
             || !environment.network.is_cut(from, to)
                 && !environment.interceptor.makes_link_unusable(from, to, criteria)
-    }
-
-    /// Returns true if no standing fault blocks the votes or entries between two nodes.
-    pub(crate) fn are_connected(&self, a: NodeId, b: NodeId) -> bool {
-        let criteria = self.link_blocking_criteria();
-        self.can_reach(a, b, criteria) && self.can_reach(b, a, criteria)
-    }
-
-    /// Returns true if a standing fault blocks the votes or entries that `sender` sends to `node`.
-    pub(crate) fn is_deaf_to(&self, node: NodeId, sender: NodeId) -> bool {
-        !self.can_reach(sender, node, self.link_blocking_criteria())
     }
 
     /// Returns true if at least some messages pass between two nodes in each direction, however late.

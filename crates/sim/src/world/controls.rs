@@ -7,7 +7,7 @@ use crate::monitors::lost_nodes::WipedVoters;
 use crate::monitors::step_down::Resignations;
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::RecordKind;
-use crate::recovery::controls::{Controls, Milestone};
+use crate::recovery::controls::{Controls, Milestone, Relief};
 use crate::replica::System;
 use crate::view::delivery_times::DeliveryTimes;
 use crate::view::{ClusterView, RecoveryPhase};
@@ -120,8 +120,9 @@ impl<S: System> Controls for World<S> {
         }
     }
 
-    fn end_filters_and_drifts(&mut self) -> Nanos {
+    fn relieve(&mut self, relief: Relief, max_latency: Nanos) -> Nanos {
         self.settle_expectations();
+        self.environment.cap_latencies(max_latency);
         let delay_of = |active: &ActiveFault| {
             if let FaultKind::Filter(Interference::Delay(delay)) = active.fault.kind {
                 Some(delay)
@@ -130,8 +131,12 @@ impl<S: System> Controls for World<S> {
             }
         };
         let drifting_nodes = self.faults.held(NodeFault::DRIFT);
-        let ended =
-            lifetime::end_where(self, |active| active.is_like(NodeFault::DRIFT) || active.is_filter());
+        let ended = lifetime::end_where(self, |active| {
+            let loses_messages =
+                matches!(active.fault.kind, FaultKind::Filter(Interference::Drop | Interference::Hold));
+            active.is_like(NodeFault::DRIFT)
+                || active.is_filter() && (relief == Relief::NoFilters || !loses_messages)
+        });
         lifetime::update_nodes(self, NodeFault::DRIFT, drifting_nodes);
         // The filters have blocked retransmissions too.
         sockets::hurry(&mut self.environment);

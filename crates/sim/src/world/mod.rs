@@ -270,7 +270,7 @@ impl<S: System> World<S> {
         }
         if is_duplicate {
             environment.count_coverage_marker(Marker::Duplicate);
-            environment.checks.on_duplicate();
+            environment.checks.on_duplicate(from, to, envelope.info.kind);
         }
         self.receive(to, InboxEvent::Message(message_slot));
     }

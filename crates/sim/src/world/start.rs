@@ -6,7 +6,9 @@ use crate::queue::event::ScheduledEvent;
 use crate::record::trace::{RecordDetail, RecordKind};
 use crate::replica::effects::Effects;
 use crate::replica::{Ability, StartState, System};
+use crate::view::Declarations;
 use crate::world::World;
+use whitewater_check::internal::facts::SimulatorFacts;
 use whitewater_check::observe::Observe;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::draws::KeyPurpose;
@@ -78,6 +80,9 @@ impl<S: System> World<S> {
         process.disk.begin_incarnation(process.incarnation);
         let min_timeout = process.clock.to_virtual_duration(self.plan.timing.election_timeout_min);
         self.environment.checks.set_min_election_timeout(node, min_timeout);
+        if self.systems.has_ability(node, Ability::Hibernates) {
+            self.environment.checks.allow_hibernation(node);
+        }
         let process = &mut self.environment.processes[node.slot()];
         // Move the log out of the disk temporarily, because the node reads the log while `Effects` borrows
         // the disk mutably.

@@ -1,4 +1,5 @@
-//! An excuse needs a control: standing faults under which the correct Raft recovers in every seed excuse no planted bug.
+//! An excuse needs a control: standing faults under which the correct Raft recovers in every seed excuse no planted bug,
+//! unless they make the timing bad.
 
 use crate::generator::{is_accepted, runner_for, standing_fault_file};
 use crate::{Finding, sample};
@@ -13,12 +14,6 @@ use whitewater_systems::whitewater::bugs::BUGS;
 const SAMPLE_SIZE: u64 = 100;
 const BUGS_PER_FILE: u64 = 6;
 const CONTROL_SEEDS: u64 = 100;
-
-const EXCUSED: &str = "a bug is excused";
-
-/// Just beyond an excuse's limit, a correct Raft stalls too rarely for the control to see, so a few files in a thousand
-/// excuse a bug. It must then be one that recovers without the faults, which the simulator checks itself.
-const MIN_FILES_PER_EXCUSED_BUG: usize = 100;
 
 fn runs(file: &Value, seeds: impl Iterator<Item = u64>) -> impl Iterator<Item = Verdict> {
     runs_with(file, seeds, Settings::default())
@@ -68,14 +63,18 @@ fn judge(number: u64) -> Result<u64, Finding> {
         let verdict = runs(&planted, seed..=seed).next().expect("one seed gives one run");
         stall_count += u64::from(verdict.stalled.is_some());
         // A bug that is found anyway is not hidden.
-        if let Some(excuse) = verdict.liveness_skip_reason().filter(|_| verdict.failures().next().is_none()) {
+        let excuse = verdict.liveness_skip_reason().filter(|_| verdict.failures().next().is_none());
+        // Raft promises nothing under bad timing. The simulator checks itself that the bug recovers without it.
+        let is_about_timing =
+            |excuse: &&str| excuse.starts_with("bad timing") || excuse.contains("a long delay");
+        if let Some(excuse) = excuse.filter(|excuse| !is_about_timing(excuse)) {
             // The control must also elect a leader under the faults. A leader from before them proves nothing about that.
             let mut failover = file.clone();
             let crash = json!({ "at": "1990ms", "do": { "crash": { "node": "all" } }, "for": "1ms" });
             failover["timeline"].as_array_mut().expect("every file has a timeline").push(crash);
             require!(
                 !(recovers(&file, CONTROL_SEEDS)? && recovers(&failover, CONTROL_SEEDS)?),
-                EXCUSED,
+                "a bug is excused",
                 "seed {seed}: {excuse}\n{planted}"
             );
             break;
@@ -94,9 +93,7 @@ fn faults_that_a_correct_raft_survives_excuse_no_bug() {
             .map(|finding| format!("scenario {number}: {}: {}\n", finding.kind, finding.details))
     };
     let report = String::from_iter(results.iter().filter_map(describe));
-    let findings = Vec::from_iter(results.values().filter_map(|result| result.as_ref().err()));
-    let is_rare = findings.len() <= results.len() / MIN_FILES_PER_EXCUSED_BUG;
-    assert!(is_rare && findings.iter().all(|finding| finding.kind == EXCUSED), "\n{report}");
+    assert!(report.is_empty(), "\n{report}");
     assert!(results.values().flatten().sum::<u64>() > 0 || (results.len() as u64) < SAMPLE_SIZE);
 }
 
@@ -167,13 +164,49 @@ fn correct_raft_fails_under_no_delay_that_outlasts_a_fast_lease() {
 }
 
 #[test]
-fn deaf_rival_does_not_excuse_a_timer_that_its_requests_reset() {
-    let mut file =
-        contested_election(3, [json!({ "drop": { "to": "n3" } }), json!({ "delay": { "takes": "70ms" } })]);
-    let stalls = |file: &Value| runs(file, 1..=10).any(|verdict| verdict.stalled.is_some());
-    assert!(!stalls(&file));
-    file["system"] = json!({ "whitewater": { "bug": "resets-timer-on-any-rpc" } });
-    assert!(stalls(&file));
+fn correct_raft_fails_under_no_delay_of_the_only_node_that_can_commit() {
+    let mut files = Vec::from_iter((20..=200).step_by(5).map(|millis| {
+        let deafness = json!({ "drop": { "to": "n2", "kind": "append_entries_reply" } });
+        let mut file = contested_election(
+            3,
+            [deafness, json!({ "delay": { "from": "n3", "takes": format!("{millis}ms") } })],
+        );
+        file["election_timeout"] = json!(["150ms", "180ms"]);
+        file["latency"] = json!("25ms");
+        file["system"] = json!({ "whitewater": { "check_quorum": true, "pre_vote": true } });
+        file
+    }));
+    files.retain(|file| runs(file, 1..=5).any(|verdict| verdict.failures().next().is_some()));
+    assert!(files.is_empty(), "{}", Value::from(files));
+}
+
+#[test]
+fn isolated_node_excuses_no_stall_of_the_others() {
+    let standing = |action: Value| json!({ "at": "0s", "do": action, "standing": true });
+    let is_isolated = standing(json!({ "isolate": { "node": "n5" } }));
+    let fast_clock = json!([
+        is_isolated,
+        standing(json!({ "drift": { "node": "n5", "rate": 10 } })),
+        standing(json!({ "delay": { "takes": "20ms" } })),
+    ]);
+    let removal = json!([
+        is_isolated,
+        { "at": "700ms", "do": { "remove": { "node": "n5" } } },
+        { "at": "1500ms", "do": { "crash": { "node": "follower" } }, "for": "1500ms" },
+        { "at": "2500ms", "do": { "crash": { "node": "leader" } }, "for": "300ms" },
+    ]);
+    for (timeline, options) in [
+        (fast_clock, json!({ "bug": "same-timeout-for-all", "check_quorum": true, "pre_vote": true })),
+        (removal, json!({ "bug": "next-index-stuck", "check_quorum": false, "members": 5 })),
+    ] {
+        let file = json!({
+            "version": 1, "name": "bystander", "nodes": 5, "run_for": "4s", "timeline": timeline,
+            "system": { "whitewater": options }, "clients": [{ "count": 1, "every": "50ms" }],
+        });
+        let verdicts = Vec::from_iter(runs(&file, 1..=20));
+        assert!(verdicts.iter().any(|verdict| verdict.stalled.is_some()), "{file}");
+        assert_eq!(verdicts.iter().find_map(Verdict::liveness_skip_reason), None, "{file}");
+    }
 }
 
 /// A cut makes TCP retransmit, and a filter that blocks the retransmissions makes it back off for minutes.

@@ -9,6 +9,7 @@ use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, NodeId};
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::plan::{Action, Direction, Expect, LinkPlan, Plan, Target};
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::contract_types::Timer;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::internal::EarlyEnd;
@@ -319,6 +320,34 @@ pub(super) fn replies_forever(
         Some(Event::Message { from, .. }) => effects.send(from, &1),
         None | Some(_) => {}
     }
+}
+
+/// Like `replies_forever`, but n1 begins again at each election timeout.
+fn keeps_calling(
+    node: &mut ScriptedNode,
+    event: Option<Event<'_, u64>>,
+    effects: &mut Effects<'_, ScriptedNode>,
+) {
+    match event {
+        None => effects.set_election_timer(),
+        Some(Event::Timer(_)) => {
+            effects.set_election_timer();
+            replies_forever(node, None, effects);
+        }
+        Some(_) => replies_forever(node, event, effects),
+    }
+}
+
+#[test]
+fn control_run_that_does_not_terminate_excuses_nothing() {
+    let text = r#"{ version: 1, name: "lost", nodes: 3, run_for: "1s", timeline: [{ at: "0s", do: { drop: {} }, standing: true }] }"#;
+    let mut plan = script_plan(keeps_calling, &[]);
+    plan.timeline = Scenario::parse("lost.json", text).unwrap().plan(1).timeline;
+    plan.network.all = LinkPlan::reliable(Distribution::constant(0));
+    // The scripted messages carry a term that no node has stored.
+    let settings = Settings { checks: false, ..Settings::default() };
+    let verdict = Simulation::<ScriptedSystem>::new().run(plan, &settings).unwrap();
+    assert_eq!(EarlyEnd::of_run(&verdict), Some(EarlyEnd::Livelock), "{verdict:?}");
 }
 
 #[test]

@@ -203,6 +203,7 @@ impl TestReport {
             describe_if_nonzero(runs.excused, |n| {
                 format!("recovery not checked in {} (a fault prevents it)", pluralize(n, "run"))
             }),
+            self.never_checked_recovery(),
             runs.unprobed
                 .map(|n| format!("recovery partly checked in {} (-v says why)", pluralize(n, "run"))),
             describe_if_nonzero(self.sum_over_scenarios(|summary| summary.differing), |n| {
@@ -230,6 +231,23 @@ impl TestReport {
             self.incomplete_testing_failure().map(|incomplete_item| incomplete_item.details.concat()),
         ];
         details.into_iter().flatten().chain(self.baseline_details()).chain(self.exemption_summary_parts())
+    }
+
+    /// Names the scenarios in which every run was excused.
+    fn never_checked_recovery(&self) -> Option<String> {
+        let mut results = self.record.results();
+        results.retain(|(_, summary)| {
+            summary.totals.impossible > 0 && summary.totals.impossible == summary.totals.runs
+        });
+        match &results[..] {
+            [] => None,
+            [(subject, _)] => Some(format!("RECOVERY NEVER CHECKED in {}", subject.name)),
+            [(subject, _), others @ ..] => Some(format!(
+                "RECOVERY NEVER CHECKED in {} and {}",
+                subject.name,
+                pluralize(others.len() as u64, "other scenario")
+            )),
+        }
     }
 
     /// Returns notes that list the checks and runs that were skipped. A scenario that was skipped

@@ -20,6 +20,7 @@ use crate::recovery::controls::Controls;
 use crate::recovery::probes::ProbeFailure;
 use crate::recovery::stage::RecoveryStage;
 use crate::recovery::time_limits::STAGE_LIMIT_ELECTION_TIMEOUTS;
+use crate::verdict::RecoveryOutcome;
 use crate::view::ClusterView;
 use whitewater_check::types::{Index, Nanos, NodeId, Term};
 use whitewater_scenario::draws::Chance;
@@ -291,17 +292,17 @@ impl Recovery {
             view.faults.has_standing_link_fault() || view.faults.standing(NodeFault::DRIFT) != 0;
         let is_asleep = view.leader().is_some_and(|leader| self.allows(view, Allowance::Hibernation(leader)));
         self.probes.failure = Some(failure);
-        let note = if self.is_saved_stall(view) {
-            return self.fail_stage(view);
-        } else if has_lasting_fault || self.allows(view, Allowance::InjectedFault) {
+        let is_saved = self.is_saved_stall(view);
+        let note = if !is_saved && (has_lasting_fault || self.allows(view, Allowance::InjectedFault)) {
             Some(STANDING_FAULT_REASON)
-        } else if is_asleep {
+        } else if !is_saved && is_asleep {
             // The idle stage has the note for this.
             None
-        } else if self.allows(view, Allowance::NoFlowControl) {
+        } else if !is_saved && self.allows(view, Allowance::NoFlowControl) {
             Some(NO_FLOW_CONTROL_REASON)
         } else {
-            return self.fail_stage(view);
+            self.outcome = Some(RecoveryOutcome::Stalled);
+            return;
         };
         self.probes.failure = None;
         self.end_capacity_check(cluster, note);

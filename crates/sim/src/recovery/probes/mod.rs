@@ -146,6 +146,7 @@ impl Recovery {
             }
             return false;
         };
+        self.prepare_probe(cluster);
         // Each unfinished request is probed only once.
         if matches!(probe, LivenessProbe::Transfer(_)) {
             cluster.announce(Milestone::ProbesTransfer);
@@ -234,7 +235,7 @@ impl Recovery {
                     return self.repeat_stage(cluster);
                 }
                 self.probes.failure = Some(ProbeFailure { kind, finding, cause });
-                self.fail_stage(view);
+                self.fail_probe(view);
             }
         }
     }

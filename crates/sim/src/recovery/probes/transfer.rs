@@ -56,6 +56,10 @@ impl Recovery {
                 cause: format!("{title}; requests are aborted"),
             };
         }
+        // A leader that prefers another node may have handed over again since the last poll.
+        if attempts.attempt_count > 0 && view.admin_requests.has_elected_last_target(attempts.start.time) {
+            return ProbeStatus::Finished;
+        }
         let refusal_count = view.environment.counters.admin_request_counts.transfers.refused;
         let last_index = |node: NodeId| view.environment.observations[node.slot()].last_index;
         // A leader that keeps appending no-ops may rightly abort a transfer to a target that lags.
