@@ -8,6 +8,8 @@ mod catch_up;
 mod chaos;
 mod deployments;
 mod figure_16;
+#[path = "../generated/generator.rs"]
+mod generator;
 mod leadership;
 mod liveness;
 mod measures;
@@ -20,6 +22,8 @@ mod rare_events;
 mod regressions;
 mod rule_mutations;
 mod runs;
+#[path = "../generated/sample.rs"]
+mod sample;
 mod service;
 mod thesis;
 mod variants;

@@ -30,9 +30,9 @@ impl Node {
     /// commit and there is no leader, nodes must learn from each other which configuration is committed.
     pub(super) fn announce_commit_index(&self, to: NodeId, max_index: Index, io: &mut NodeEffects<'_>) {
         let index = max_index.clamp(self.log.last_compacted.1, self.commit_index);
-        if let Some(term) =
-            self.log.term_at(index).filter(|_| self.has_variant(Variant::ConfigurationOnCommit))
-        {
+        let announces =
+            self.has_variant(Variant::ConfigurationOnCommit) || self.has_variant(Variant::CommitIndexInVotes);
+        if let Some(term) = self.log.term_at(index).filter(|_| announces) {
             io.send(to, &Message { body: Body::CommitNotice((term, index)), ..Message::default() });
         }
     }
@@ -110,15 +110,19 @@ impl Node {
         self.step_down(io);
     }
 
-    fn is_caught_up(&self, peer: NodeId) -> bool {
+    pub(super) fn is_caught_up(&self, peer: NodeId) -> bool {
         self.leader_state.peer_progress[peer.slot()].match_index == self.log.last_index()
     }
 
-    pub(super) fn start_leader_transfer(&mut self, to: NodeId, io: &mut NodeEffects<'_>) {
+    pub(super) fn can_transfer_to(&self, to: NodeId) -> bool {
         let is_busy = !self.accepts_entries()
             || self.is_changing_membership()
             || self.leader_state.pending_membership.is_some();
-        if is_busy || to == self.id || !self.is_voter(to) {
+        !is_busy && to != self.id && self.is_voter(to)
+    }
+
+    pub(super) fn start_leader_transfer(&mut self, to: NodeId, io: &mut NodeEffects<'_>) {
+        if !self.can_transfer_to(to) {
             return io.transferred(to, Transferred::Refused);
         }
         self.pending_transfer = Some((to, io.clock() + self.election_timeout.1));
@@ -131,6 +135,10 @@ impl Node {
         {
             return;
         }
+        self.send_timeout_now(peer, io);
+    }
+
+    pub(super) fn send_timeout_now(&mut self, peer: NodeId, io: &mut NodeEffects<'_>) {
         self.leader_state.sent_timeout_now = true;
         let term = if self.has_variant(Variant::TermlessTimeoutNow) { 0 } else { self.term };
         io.send(peer, &Message { term, body: Body::TimeoutNow, ..Message::default() });

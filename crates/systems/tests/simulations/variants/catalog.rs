@@ -2,6 +2,8 @@
 //! node behave differently from the paper during a test.
 
 use std::cell::Cell;
+use whitewater_check::property::Property;
+use whitewater_scenario::draws::mix;
 
 macro_rules! variants {
     ($($(#[$doc:meta])* $name:ident,)*) => {
@@ -70,6 +72,98 @@ variants! {
     /// A leader sends a follower a fresh snapshot of its state machine, which is never persisted, instead
     /// of the snapshot on disk.
     SnapshotOnDemand,
+    /// A node takes a snapshot in the step that applies its last entry.
+    CompactsOnApply,
+    /// Every other time, a leader has an up-to-date follower send a snapshot, as in CockroachDB.
+    DelegatedSnapshots,
+    /// A sole voter commits an entry before it sends it to its learners.
+    CommitsBeforeSending,
+    /// Of three fixed voters, a follower commits the entries that it shares with their leader.
+    FollowerCommits,
+    /// Requests for votes and pre-votes come with a commit index, as in raft-rs.
+    CommitIndexInVotes,
+    /// A restarted node begins with the commit index of its last write.
+    PersistedCommitIndex,
+    /// An idle leader appends a no-op with every fifth heartbeat.
+    PeriodicNoOps,
+    /// Each founding voter begins with an entry of term 1, as in hashicorp/raft.
+    BootstrapEntry,
+    /// A leader has one call to each peer at a time, which fails after an election timeout, as in LogCabin.
+    BlockingCalls,
+    /// A leader only answers the fetches of its followers, and calls a node that has stopped fetching, as in KRaft.
+    FollowersPull,
+    /// A leader omits the heartbeat to a peer that it has just sent something.
+    SkipsHeartbeatAfterData,
+    /// An idle leader and its followers stop their timers until something wakes them, as in CockroachDB.
+    Quiesces,
+    /// With asynchronous storage, a follower answers at once with what is durable, and again after its fsync.
+    TwoAcknowledgements,
+    /// Every rejection decrements nextIndex, even a late one.
+    DecrementsNextIndex,
+    /// A follower that rejects a request deletes the conflicting entry at once.
+    TruncatesOnRejection,
+    /// A node does not answer a vote request of its own term that it refuses.
+    SilentRefusals,
+    /// Each term belongs to one node, so a candidate may skip some.
+    UniqueTerms,
+    /// A candidate repeats its vote requests at each heartbeat interval. A repeated grant does not reset the voter's timer.
+    ResendsVoteRequests,
+    /// A candidate that can no longer win becomes a follower, as in braft.
+    ConcedesElection,
+    /// The first node, and a node that has voted for itself, campaign when they start, as in TiKV.
+    CampaignsAtStart,
+    /// A leader that an outdated candidate deposes campaigns at once.
+    CampaignsWhenDeposed,
+    /// A leader that has lost its quorum campaigns in the step in which it steps down.
+    CampaignsOnResigning,
+    /// A leader transfers its leadership to the first node once that has caught up, as in Ratis.
+    YieldsToPriority,
+    /// A follower takes over from a leader with a higher ID once it has caught up, as in MongoDB.
+    PriorityTakeover,
+    /// All nodes but the first let two election timeouts pass before they campaign, unless it led, as in SOFAJRaft.
+    DecayingPriority,
+    /// A leader's messages do not reset the election timer, which instead looks at the last contact, as in hashicorp/raft.
+    SampledTimer,
+    /// A node draws its own election timeouts, and looks at its deadline only when its timer fires.
+    OwnTimer,
+}
+
+/// The sets of variants that are unsafe together.
+const CONFLICTS: &[[Variant; 2]] = {
+    use Variant::*;
+    &[
+        // A follower would show clients a state that the leader's reads do not have yet.
+        [BackgroundApply, FollowerReads],
+        [BackgroundApply, ForwardedWrites],
+        [DeferredCommit, CommitFromFollowers],
+        [FollowerCommits, FollowerReads],
+        [FollowerCommits, ForwardedWrites],
+        // The follower takes the leader's copy for durable.
+        [FollowerCommits, AsyncStorage],
+        // The leader may have lost entries that it has sent.
+        [ResumesLeadership, AsyncStorage],
+        // The leader's lease knows nothing of these elections.
+        [LeaseFromAppends, PriorityTakeover],
+        [LeaseFromAppends, TermlessTimeoutNow],
+        [LeaseFromAppends, ResumesLeadership],
+    ]
+};
+
+/// A random set of variants that are safe together. Small sets are as likely as large ones.
+pub(super) fn draw_combination(seed: u64) -> Vec<Variant> {
+    let mut shuffled = ALL.to_vec();
+    shuffled.sort_by_key(|variant| mix(seed, variant.bit()));
+    shuffled.truncate(2 + mix(seed, 0) as usize % (ALL.len() / 2));
+    let mut variants = Vec::new();
+    for variant in shuffled {
+        let conflicts = |other: &Variant| {
+            CONFLICTS.contains(&[variant, *other]) || CONFLICTS.contains(&[*other, variant])
+        };
+        if !variants.iter().any(conflicts) {
+            variants.push(variant);
+        }
+    }
+    variants
 }
 
 thread_local! {
@@ -81,6 +175,15 @@ thread_local! {
 impl Variant {
     pub(super) fn bit(self) -> u64 {
         1 << self as u8
+    }
+
+    /// The waivers that the manual's table lists for this design.
+    pub(super) fn waivers(self) -> &'static [Property] {
+        if self == Self::PriorityTakeover {
+            &[Property::StaysWithLeader, Property::PreVoteByTheRule]
+        } else {
+            &[]
+        }
     }
 
     /// Marks this variant as exercised if `deviates_from_paper` is true, which means that the node is doing something

@@ -20,6 +20,7 @@ impl Node {
     }
 
     pub(super) fn handle_request(&mut self, command: Command, read_only: bool, io: &mut NodeEffects<'_>) {
+        self.wake(io);
         match self.leader {
             _ if read_only && self.can_serve_reads() => self.start_read(self.id, command, io),
             _ if self.accepts_entries() => {
@@ -54,6 +55,7 @@ impl Node {
     }
 
     pub(super) fn start_read(&mut self, origin_node: NodeId, command: Command, io: &mut NodeEffects<'_>) {
+        self.wake(io);
         Variant::ReadsAtInitialEntry
             .record_deviation_if(self.commit_index < self.leader_state.term_start_index);
         // Reading at the applied index is safe if only the leader replies to clients, because then no

@@ -3,9 +3,9 @@
 use super::catalog::Variant;
 use super::message::{Body, LogPosition, Message, SendTime};
 use super::node::{LeaderState, Node, NodeEffects, PeerProgress};
+use super::timers;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{NodeId, Term};
-use whitewater_sim::contract_types::Timer;
 
 impl Node {
     pub(super) fn has_active_leader(&self, io: &NodeEffects<'_>) -> bool {
@@ -19,13 +19,19 @@ impl Node {
         if self.is_leader() {
             return;
         }
-        io.set_election_timer();
-        if self.options.lease_drift_percent.is_some() && self.has_active_leader(io) {
+        self.reset_election_timer(io);
+        self.timers.timeout_count += 1;
+        if self.has_variant(Variant::SampledTimer) && self.has_active_leader(io)
+            || ![Some(self.id), self.leader].contains(&Some(NodeId(0)))
+                && self.timers.timeout_count <= 2
+                && self.uses(Variant::DecayingPriority)
+        {
             return;
         }
-        (self.leader, self.last_leader_contact) = (None, None);
-        self.end_leader_transfer(None, io);
-        self.update_configuration();
+        self.campaign(io);
+    }
+
+    fn may_campaign(&self) -> bool {
         // A removed node keeps starting elections until its removal is committed, because it may be the
         // only node that can win (thesis §4.2.2).
         let may_be_needed_as_leader = self.log.configuration_at(self.commit_index).1 != self.members
@@ -36,7 +42,17 @@ impl Node {
                 .rev()
                 .nth(1)
                 .is_some_and(|(_, members)| (members.voters | members.outgoing) & self.id.bit() != 0);
-        if !self.is_voter(self.id) && !may_be_needed_as_leader {
+        self.is_voter(self.id) || may_be_needed_as_leader
+    }
+
+    pub(super) fn campaign(&mut self, io: &mut NodeEffects<'_>) {
+        if self.options.lease_drift_percent.is_some() && self.has_active_leader(io) {
+            return;
+        }
+        (self.leader, self.last_leader_contact) = (None, None);
+        self.end_leader_transfer(None, io);
+        self.update_configuration();
+        if !self.may_campaign() {
             return;
         }
         if !self.options.pre_vote {
@@ -74,8 +90,14 @@ impl Node {
             self.has_variant(Variant::EarlyVoteRequest) && self.storage.pending_syncs.is_empty();
         (self.role, self.leader, self.pre_vote_start_step, self.votes_mask) =
             (Role::Candidate, None, None, self.id.bit());
-        self.persist_vote(self.term + 1, Some(self.id), io);
-        io.set_election_timer();
+        self.refusals_mask = 0;
+        let node_count = Term::from(self.node_count);
+        let mut term = self.term + 1;
+        while term % node_count != Term::from(self.id.0) && self.uses(Variant::UniqueTerms) {
+            term += 1;
+        }
+        self.persist_vote(term, Some(self.id), io);
+        self.reset_election_timer(io);
         for peer in self.peers() {
             self.announce_commit_index(peer, self.log.configuration_at(self.commit_index).0, io);
             let body = Body::RequestVote { last_entry: self.log.last_position(), is_transfer };
@@ -87,6 +109,34 @@ impl Node {
             }
         }
         self.sync(io);
+        if self.has_variant(Variant::ResendsVoteRequests) {
+            io.set_timer(timers::RESEND_VOTE_REQUESTS, self.heartbeat_interval);
+        }
+    }
+
+    pub(super) fn resend_vote_requests(&mut self, io: &mut NodeEffects<'_>) {
+        if self.role != Role::Candidate {
+            return;
+        }
+        for peer in self.peers() {
+            if (self.votes_mask | self.refusals_mask) & peer.bit() == 0
+                && self.uses(Variant::ResendsVoteRequests)
+            {
+                self.send(
+                    peer,
+                    Body::RequestVote { last_entry: self.log.last_position(), is_transfer: false },
+                    io,
+                );
+            }
+        }
+        io.set_timer(timers::RESEND_VOTE_REQUESTS, self.heartbeat_interval);
+    }
+
+    pub(super) fn take_over(&mut self, io: &mut NodeEffects<'_>) {
+        let is_due = std::mem::take(&mut self.timers.plans_takeover) && self.leader > Some(self.id);
+        if is_due && self.is_voter(self.id) && self.uses(Variant::PriorityTakeover) {
+            self.start_election(true, io);
+        }
     }
 
     pub(super) fn grant_vote(
@@ -97,9 +147,9 @@ impl Node {
     ) -> bool {
         let granted = self.voted_for.is_none_or(|vote| vote == candidate)
             && candidate_last_entry >= self.log.last_position();
-        if granted {
+        if granted && (self.voted_for.is_none() || !self.has_variant(Variant::ResendsVoteRequests)) {
             self.persist_vote(self.term, Some(candidate), io);
-            io.set_election_timer();
+            self.reset_election_timer(io);
         }
         granted
     }
@@ -108,8 +158,19 @@ impl Node {
         self.votes_mask |= voter.bit();
     }
 
+    pub(super) fn add_refusal(&mut self, voter: NodeId, io: &mut NodeEffects<'_>) {
+        self.refusals_mask |= voter.bit();
+        if !self.members.has_quorum(!self.refusals_mask) && self.uses(Variant::ConcedesElection) {
+            self.step_down(io);
+            self.reset_election_timer(io);
+        }
+    }
+
     pub(super) fn count_votes(&mut self, io: &mut NodeEffects<'_>) {
-        if self.pre_vote_start_step.is_some() && self.members.has_quorum(self.votes_mask) {
+        if self.pre_vote_start_step.is_some()
+            && self.members.has_quorum(self.votes_mask)
+            && self.may_campaign()
+        {
             self.start_election(false, io);
         }
         if self.role == Role::Candidate
@@ -134,10 +195,10 @@ impl Node {
             ..LeaderState::default()
         };
         (self.role, self.leader) = (Role::Leader, None);
-        io.cancel_timer(Timer::Election);
+        self.stop_election_timer(io);
         io.set_interval_timer(self.heartbeat_interval);
         if self.has_variant(Variant::ResumesLeadership) {
-            io.keep(&self.term.to_le_bytes());
+            Self::keep_values([self.term, Self::kept_values(io)[1]], io);
         }
         let skips_no_op =
             self.has_variant(Variant::NoInitialEntry) || self.has_variant(Variant::CommitsWhenAllStore);
@@ -151,7 +212,7 @@ impl Node {
 
     pub(super) fn step_down(&mut self, io: &mut NodeEffects<'_>) {
         if self.is_leader() {
-            io.set_election_timer();
+            self.reset_election_timer(io);
         }
         (self.role, self.leader, self.pre_vote_start_step) = (Role::Follower, None, None);
     }
@@ -159,7 +220,7 @@ impl Node {
     pub(super) fn become_follower(&mut self, leader: NodeId, io: &mut NodeEffects<'_>) {
         self.step_down(io);
         (self.leader, self.last_leader_contact) = (Some(leader), Some(io.clock()));
-        io.set_election_timer();
+        self.on_leader_contact(io);
         self.end_leader_transfer(self.leader, io);
         if self.has_variant(Variant::VoteRecordsLeader) && self.voted_for != self.leader {
             Variant::VoteRecordsLeader.record_deviation_if(self.voted_for.is_some());

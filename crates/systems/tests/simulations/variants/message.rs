@@ -2,7 +2,7 @@
 //! checkers.
 
 use whitewater_check::observe::{Kind, MessageInfo};
-use whitewater_check::types::{Command, Entry, Index, Nanos, Term};
+use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
 use whitewater_sim::contract_types::Snapshot;
 
 /// The term and index of a log entry. Comparing the last positions of two logs tells which log is more up
@@ -37,8 +37,14 @@ pub(super) enum Body {
         prev_entry: LogPosition,
         entries: Vec<Entry>,
         commit_index: Index,
+        /// Whether the leader stops its timer after this heartbeat.
+        is_last: bool,
     },
     InstallSnapshot(Snapshot),
+    /// Asks the receiver to send this node a snapshot.
+    Delegate(NodeId),
+    /// A snapshot that is sent on behalf of this leader.
+    RelayedSnapshot(NodeId, Snapshot),
     AppendAccepted {
         match_index: Index,
         commit_index: Index,
@@ -74,6 +80,7 @@ impl Message {
                 prev_entry: (_, prev_log_index),
                 ref entries,
                 commit_index: leader_commit,
+                ..
             } => {
                 let (entry_count, commit_index) = (entries.len() as u32, Some(leader_commit));
                 (
@@ -98,6 +105,8 @@ impl Message {
                 None,
             ),
             Body::AppendRejected { .. } => (message_info(Kind::AppendEntriesReply, Some(false)), None),
+            Body::Delegate(_) => custom_kind("Delegate"),
+            Body::RelayedSnapshot(..) => custom_kind("RelayedSnapshot"),
             Body::Heartbeat { .. } => custom_kind("Heartbeat"),
             Body::HeartbeatReply => custom_kind("HeartbeatReply"),
             Body::CommitNotice(_) => custom_kind("Committed"),

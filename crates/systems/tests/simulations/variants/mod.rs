@@ -3,23 +3,27 @@
 //!
 //! Each variant is a switch in a Raft implementation that shares no code with the built-in node. The
 //! environment variable `VARIANT_SEEDS` sets the minimum number of seeds per variant. By default, a
-//! variant runs `campaign/combined.json` until it has made a node behave differently from the paper.
+//! variant runs `combined` and `small` until it has made a node behave differently from the paper.
 
 mod admin;
 mod catalog;
 mod change_limits;
 mod clients;
+mod combinations;
 mod election;
+mod follower;
 mod log;
 mod message;
 mod node;
 mod replication;
 mod storage;
+mod timers;
 
 use crate::partial_writes::{last_steps, with_partial_writes};
 use crate::runs::load_scenario;
 use catalog::{ALL, EXERCISED_VARIANTS, Variant};
 use node::VariantSystem;
+use whitewater_check::exemptions::{ExemptionSource, Exemptions, Waiver};
 use whitewater_check::property::Property;
 use whitewater_scenario::plan::{Action, CrashMode, Plan};
 use whitewater_scenario::scenario::Scenario;
@@ -61,12 +65,15 @@ const VARIANT_COMBINATIONS: [&[Variant]; 3] = [
 ];
 
 fn plan_with_variants(campaign: &Scenario, seed: u64, variants: &[Variant]) -> Plan {
-    let mut plan = campaign.plan(seed);
+    with_variants(campaign.plan(seed), variants)
+}
+
+fn with_variants(mut plan: Plan, variants: &[Variant]) -> Plan {
     let options = &mut plan.system.options;
     options.insert("variants".into(), variants.iter().map(|variant| variant.bit()).sum());
     options.insert("read_index".into(), 1);
     if !variants.contains(&Variant::LeaseFromAppends) {
-        options.remove("lease_reads");
+        options.retain(|name, _| !name.ends_with("lease_reads"));
     }
     plan
 }
@@ -75,10 +82,19 @@ fn requested_seed_count() -> u64 {
     std::env::var("VARIANT_SEEDS").map_or(0, |text| text.parse().expect("VARIANT_SEEDS is a number"))
 }
 
+/// A simulation with the waivers that these variants need.
+fn simulation_for(variants: &[Variant]) -> Simulation<VariantSystem> {
+    let waivers = variants.iter().flat_map(|variant| variant.waivers()).map(|property| {
+        Waiver::new(property.name(), "by design", ExemptionSource::CommandLine).expect("it can be waived")
+    });
+    let mut simulation = Simulation::new();
+    simulation.exempt(&Exemptions::new(waivers, []));
+    simulation
+}
+
 /// Runs a plan. Returns a description of the failure, or `None` if the run passed.
 fn run_and_describe_failure(plan: Plan, variants: &[Variant]) -> Option<String> {
-    let verdict =
-        Simulation::<VariantSystem>::new().run(plan, &Settings::default()).expect("the plan is supported");
+    let verdict = simulation_for(variants).run(plan, &Settings::default()).expect("the plan is supported");
     let unmet_expectation =
         verdict.expected.iter().find(|expectation| !expectation.held && !expectation.over_seeds);
     (verdict.outcome() != Outcome::Held || unmet_expectation.is_some()).then(|| {
@@ -118,7 +134,7 @@ fn correct_variants_of_raft_cause_no_false_alarms_under_random_faults() {
             || variants.iter().find(|variant| EXERCISED_VARIANTS.get() & variant.bit() == 0);
         (seed_count..seed_count + 200)
             .take_while(|_| find_unexercised_variant().is_some())
-            .for_each(|seed| run_and_record_failure(&campaigns[0], seed));
+            .for_each(|seed| run_and_record_failure(&campaigns[usize::from(seed % 4 == 3)], seed));
         failures.extend(find_unexercised_variant().map(|variant| format!("{variant:?} never deviated")));
     }
     assert!(failures.is_empty(), "{} failures:\n{}", failures.len(), failures.join("\n"));

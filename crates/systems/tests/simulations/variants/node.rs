@@ -3,6 +3,7 @@
 use super::catalog::Variant;
 use super::log::Log;
 use super::message::{Body, LogPosition, Message, SendTime};
+use super::timers::{self, Timers};
 use std::collections::{BTreeSet, VecDeque};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress, Role};
@@ -10,12 +11,12 @@ use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::plan::SystemConfig;
 use whitewater_sim::contract_types::{Snapshot, Timer};
 use whitewater_sim::effects::Effects;
-use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
+use whitewater_sim::replica::{Ability, ElectionTimer, Event, Replica, StartState, System, Unsupported};
 
 pub(super) type NodeEffects<'a> = Effects<'a, Node>;
 
 /// The system under test: a Raft implementation's options, including which safe variants are enabled.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct VariantSystem {
     enabled_variants_mask: u64,
     initial_voter_count: u32,
@@ -28,6 +29,7 @@ pub(super) struct VariantSystem {
     pub(super) single_server_changes: bool,
     /// The bound on clock drift in percent, if leases are enabled.
     pub(super) lease_drift_percent: Option<u64>,
+    abilities: Vec<Ability>,
 }
 
 /// A leader's replication progress for one peer.
@@ -37,6 +39,11 @@ pub(super) struct PeerProgress {
     pub(super) next_index: Index,
     /// The send time of the latest request that the peer has replied to.
     pub(super) last_acked_send_time: Option<SendTime>,
+    /// When the latest AppendEntries or snapshot was sent, and whether a reply has ended that call.
+    pub(super) last_call: Option<SendTime>,
+    pub(super) is_call_answered: bool,
+    pub(super) heard_at: Option<Nanos>,
+    pub(super) was_last_snapshot_delegated: bool,
 }
 
 /// A read that waits for the leader to confirm its leadership.
@@ -60,6 +67,7 @@ pub(super) struct LeaderState {
     pub(super) pending_reads: Vec<PendingRead>,
     pub(super) pending_membership: Option<Membership>,
     pub(super) sent_timeout_now: bool,
+    pub(super) heartbeat_count: u32,
 }
 
 /// Tracks the disk writes that are not yet durable, and the messages that must wait for those writes.
@@ -89,6 +97,10 @@ pub(super) struct Node {
     /// their round.
     pub(super) pre_vote_start_step: Option<u32>,
     pub(super) votes_mask: u64,
+    pub(super) refusals_mask: u64,
+    /// The leader's last request that this node has accepted in its term, and the index up to which their logs match.
+    pub(super) last_accepted: Option<(SendTime, Index)>,
+    pub(super) timers: Timers,
     pub(super) log: Log,
     pub(super) snapshot: Snapshot,
     pub(super) members: Membership,
@@ -111,22 +123,43 @@ impl System for VariantSystem {
 
     fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
         let option_value = |name: &str| config.options.get(name).copied().unwrap_or(0);
+        let has_variant = |variant: Variant| option_value("variants") & variant.bit() != 0;
+        let abilities = [
+            (Ability::Members, option_value("members") != 0),
+            (Ability::Transfer, true),
+            (Ability::Snapshots, true),
+            (Ability::Leases, option_value("lease_reads") != 0),
+            (Ability::Hibernates, has_variant(Variant::Quiesces)),
+        ];
         Ok(Self {
             enabled_variants_mask: option_value("variants"),
             initial_voter_count: option_value("members") as u32,
             snapshot_every: option_value("snapshot_every"),
             rewrites_log: option_value("rewrites_log") != 0,
             pre_vote: option_value("pre_vote") != 0,
-            check_quorum: option_value("check_quorum") + option_value("lease_reads") != 0,
+            check_quorum: option_value("check_quorum")
+                + option_value("lease_reads")
+                + option_value("members")
+                != 0,
             single_server_changes: option_value("single_changes") != 0,
             lease_drift_percent: (option_value("lease_reads") != 0).then(|| option_value("lease_drift")),
+            abilities: abilities
+                .into_iter()
+                .filter_map(|(ability, has_it)| has_it.then_some(ability))
+                .collect(),
         })
     }
 
     fn abilities(&self) -> &[Ability] {
-        let all_abilities = &[Ability::Members, Ability::Transfer, Ability::Snapshots, Ability::Leases];
-        &all_abilities
-            [usize::from(self.initial_voter_count == 0)..3 + usize::from(self.lease_drift_percent.is_some())]
+        &self.abilities
+    }
+
+    fn election_timer(&self) -> ElectionTimer {
+        if self.enabled_variants_mask & Variant::OwnTimer.bit() == 0 {
+            ElectionTimer::Simulated
+        } else {
+            ElectionTimer::Own
+        }
     }
 
     fn start(&self, start_state: StartState<'_>, io: &mut NodeEffects<'_>) -> Node {
@@ -134,7 +167,8 @@ impl System for VariantSystem {
             if self.initial_voter_count == 0 { start_state.voters.into() } else { self.initial_voter_count };
         let is_initial_voter = u32::from(start_state.node.0) < voter_count;
         let mut node = Node {
-            options: *self,
+            options: self.clone(),
+            timers: Timers::new(start_state.luck),
             id: start_state.node,
             node_count: start_state.voters,
             heartbeat_interval: start_state.heartbeat,
@@ -156,12 +190,23 @@ impl System for VariantSystem {
             node.restore_snapshot(start_state.snapshot, io);
         }
         node.log.replace_suffix(node.commit_index + 1, start_state.log);
+        node.storage.durable_position = (node.term, node.log.last_index());
         node.seen();
         node.update_configuration();
-        io.set_election_timer();
-        if io.kept() == node.term.to_le_bytes() && node.is_voter(node.id) {
+        node.reset_election_timer(io);
+        let [led_term, commit_index] = Node::kept_values(io);
+        Variant::PersistedCommitIndex.record_deviation_if(commit_index > node.commit_index);
+        node.advance_known_commit_index(commit_index.min(node.log.last_index()));
+        if node.has_variant(Variant::BootstrapEntry) && node.term == 0 && is_initial_voter {
+            node.write_bootstrap_entry(io);
+        }
+        if led_term > 0 && led_term == node.term && node.is_voter(node.id) {
             Variant::ResumesLeadership.record_deviation_if(true);
             node.become_leader(io);
+        } else if (node.id == NodeId(0) || node.voted_for == Some(node.id))
+            && node.uses(Variant::CampaignsAtStart)
+        {
+            node.campaign(io);
         }
         node.finish_step(io);
         node
@@ -171,6 +216,12 @@ impl System for VariantSystem {
 impl Node {
     pub(super) fn has_variant(&self, variant: Variant) -> bool {
         self.options.enabled_variants_mask & variant.bit() != 0
+    }
+
+    /// Like [`Self::has_variant`], for the last condition of a branch that departs from the paper.
+    pub(super) fn uses(&self, variant: Variant) -> bool {
+        variant.record_deviation_if(self.has_variant(variant));
+        self.has_variant(variant)
     }
 
     pub(super) fn is_leader(&self) -> bool {
@@ -199,71 +250,83 @@ impl Node {
         let &Message { term, sent_at, ref body } = message;
         if let Body::PreVote(last_entry) | Body::RequestVote { last_entry, .. } = *body {
             self.announce_commit_index(from, last_entry.1, io);
+            self.wake(io);
         }
-        if matches!(body, Body::RequestVote { is_transfer: false, .. }) && self.has_active_leader(io) {
+        if matches!(body, Body::RequestVote { is_transfer: false, .. })
+            && self.options.check_quorum
+            && self.has_active_leader(io)
+        {
             return;
         }
+        let was_leader = self.is_leader();
         if term > self.term
             && !matches!(body, Body::PreVote(_) | Body::PreVoteReply(true) | Body::CommitNotice(_))
         {
             self.step_down(io);
+            self.wake(io);
             self.persist_vote(term, None, io);
         }
         let is_current_term = term == self.term;
-        if matches!(body, Body::AppendEntries { .. } | Body::InstallSnapshot(_) | Body::Heartbeat { .. }) {
-            if !is_current_term {
-                return self.send_with_time(
-                    from,
-                    SendTime::default(),
-                    Body::AppendRejected { next_index: Index::MAX },
-                    io,
-                );
+        match *body {
+            Body::AppendEntries { .. } | Body::InstallSnapshot(_) | Body::Heartbeat { .. } => {
+                self.handle_leader_message(from, message, io)
             }
-            self.become_follower(from, io);
-        }
-        let reply = match *body {
+            Body::RelayedSnapshot(leader, snapshot) if is_current_term && leader != self.id => {
+                let message = Message { term, sent_at, body: Body::InstallSnapshot(snapshot) };
+                self.handle_leader_message(leader, &message, io);
+            }
+            Body::Delegate(to) if is_current_term => {
+                let snapshot = self.capture_snapshot(io);
+                self.send_with_time(to, sent_at, Body::RelayedSnapshot(from, snapshot), io);
+            }
             Body::RequestVote { last_entry, .. } => {
-                Body::VoteReply(is_current_term && self.grant_vote(from, last_entry, io))
+                let granted = is_current_term && self.grant_vote(from, last_entry, io);
+                if granted || !is_current_term || !self.uses(Variant::SilentRefusals) {
+                    self.send_with_time(from, sent_at, Body::VoteReply(granted), io);
+                }
+                if was_leader && !self.is_leader() && !granted && self.uses(Variant::CampaignsWhenDeposed) {
+                    self.campaign(io);
+                }
             }
-            Body::AppendEntries { prev_entry, ref entries, commit_index } => {
-                self.handle_append(prev_entry, entries, commit_index, io)
-            }
-            Body::InstallSnapshot(snapshot) => self.install_snapshot(snapshot, io),
-            Body::Heartbeat { commit_index } => {
-                Variant::BareHeartbeats.record_deviation_if(commit_index > self.known_commit_index);
-                self.advance_known_commit_index(commit_index);
-                Body::HeartbeatReply
-            }
-            Body::PreVote(last_entry) => return self.handle_pre_vote(from, message, last_entry, io),
-            Body::PreVoteReply(true) if self.pre_vote_start_step == Some(sent_at.step) => {
-                return self.add_vote(from);
-            }
-            Body::VoteReply(true) if is_current_term && self.role == Role::Candidate => {
-                return self.add_vote(from);
+            Body::PreVote(last_entry) => self.handle_pre_vote(from, message, last_entry, io),
+            Body::PreVoteReply(true) if self.pre_vote_start_step == Some(sent_at.step) => self.add_vote(from),
+            Body::VoteReply(granted) if is_current_term && self.role == Role::Candidate => {
+                if granted {
+                    self.add_vote(from)
+                } else {
+                    self.add_refusal(from, io)
+                }
             }
             Body::AppendAccepted { .. } | Body::AppendRejected { .. } | Body::HeartbeatReply => {
-                return self.handle_reply(from, message, io);
+                self.handle_reply(from, message, io)
             }
             Body::CommitNotice(position) if !self.is_leader() && self.log.contains(position) => {
-                return self.advance_known_commit_index(position.1);
+                Variant::CommitIndexInVotes.record_deviation_if(position.1 > self.known_commit_index);
+                self.advance_known_commit_index(position.1);
             }
-            Body::Propose(command) if self.accepts_entries() => return self.append_entry(Some(command), io),
-            Body::ReadIndex(command) if self.can_serve_reads() => return self.start_read(from, command, io),
-            Body::ReadIndexReply(command, index) => return self.confirmed_reads.push((command, index)),
+            Body::Propose(command) if self.accepts_entries() => self.append_entry(Some(command), io),
+            Body::ReadIndex(command) if self.can_serve_reads() => self.start_read(from, command, io),
+            Body::ReadIndexReply(command, index) => self.confirmed_reads.push((command, index)),
             Body::TimeoutNow
                 if (is_current_term || term == 0) && self.is_voter(self.id) && !self.is_leader() =>
             {
                 Variant::TermlessTimeoutNow.record_deviation_if(!is_current_term);
-                return self.start_election(true, io);
+                self.start_election(true, io);
             }
             Body::PreVoteReply(_)
             | Body::VoteReply(_)
             | Body::CommitNotice(_)
             | Body::Propose(_)
             | Body::ReadIndex(_)
-            | Body::TimeoutNow => return,
-        };
-        self.send_with_time(from, sent_at, reply, io);
+            | Body::Delegate(_)
+            | Body::RelayedSnapshot(..)
+            | Body::TimeoutNow => {}
+        }
+    }
+
+    fn is_snapshot_due(&self) -> bool {
+        let snapshot_every = self.options.snapshot_every;
+        snapshot_every > 0 && self.applied_index >= self.snapshot.last_index + snapshot_every
     }
 
     /// Runs after every event: syncs pending writes, and then advances elections, commits, reads and
@@ -280,6 +343,9 @@ impl Node {
             self.serve_reads(io);
             self.advance_membership_change(io);
         }
+        if self.is_snapshot_due() && self.uses(Variant::CompactsOnApply) {
+            self.compact_log(io);
+        }
         self.sync(io);
     }
 }
@@ -288,7 +354,6 @@ impl Replica for Node {
     type Message = Message;
 
     fn handle(&mut self, event: Event<'_, Message>, io: &mut NodeEffects<'_>) {
-        let snapshot_every = self.options.snapshot_every;
         match event {
             Event::DiskFailed => return io.halt(),
             Event::Timer(Timer::Election) => self.on_election_timeout(io),
@@ -297,23 +362,34 @@ impl Replica for Node {
             Event::Request { command, read_only } => self.handle_request(command, read_only, io),
             Event::Durable(_) => self.on_sync_complete(io),
         }
-        if snapshot_every > 0 && self.applied_index >= self.snapshot.last_index + snapshot_every {
+        if self.is_snapshot_due() {
             self.compact_log(io);
         }
         self.finish_step(io);
     }
 
-    fn timer(&mut self, _: u8, io: &mut NodeEffects<'_>) {
-        self.has_background_work = false;
-        self.update_commit_index(true, io);
+    fn timer(&mut self, timer_id: u8, io: &mut NodeEffects<'_>) {
+        match timer_id {
+            timers::BACKGROUND_WORK => {
+                self.has_background_work = false;
+                self.update_commit_index(true, io);
+            }
+            timers::OWN_ELECTION => self.on_own_election_timer(io),
+            timers::RESEND_VOTE_REQUESTS => self.resend_vote_requests(io),
+            timers::FETCH => self.fetch(io),
+            timers::TAKEOVER => self.take_over(io),
+            _ => unreachable!("the node sets no other timer"),
+        }
         self.finish_step(io);
     }
 
     fn transfer(&mut self, to: NodeId, io: &mut NodeEffects<'_>) {
+        self.wake(io);
         self.start_leader_transfer(to, io);
     }
 
     fn change_members(&mut self, target_members: Membership, io: &mut NodeEffects<'_>) {
+        self.wake(io);
         self.start_membership_change(target_members, io);
         self.finish_step(io);
     }
@@ -365,7 +441,8 @@ impl Observe for Node {
     }
 
     fn leads_unheard(&self) -> Option<Nanos> {
-        self.options.check_quorum.then_some(2 * (self.election_timeout.1 + 2 * self.heartbeat_interval))
+        let has_limit = self.options.check_quorum && !self.has_variant(Variant::Quiesces);
+        has_limit.then_some(2 * (self.election_timeout.1 + 2 * self.heartbeat_interval))
     }
 
     fn has_strict_lease(&self) -> bool {

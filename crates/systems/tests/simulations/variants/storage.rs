@@ -11,6 +11,9 @@ use whitewater_sim::contract_types::{HardState, Snapshot};
 
 impl Node {
     pub(super) fn persist_vote(&mut self, term: Term, voted_for: Option<NodeId>, io: &mut NodeEffects<'_>) {
+        if term != self.term {
+            self.last_accepted = None;
+        }
         (self.term, self.voted_for, self.storage.has_unsynced_writes) = (term, voted_for, true);
         io.write(Some(HardState { term, vote: voted_for }), None);
     }
@@ -18,7 +21,30 @@ impl Node {
     pub(super) fn persist_entries(&mut self, from_index: Index, entries: &[Entry], io: &mut NodeEffects<'_>) {
         self.log.replace_suffix(from_index, entries);
         self.storage.has_unsynced_writes = true;
+        // The kept index must not be durable before the entries that it covers.
+        if self.has_variant(Variant::PersistedCommitIndex) && !self.has_variant(Variant::AsyncStorage) {
+            let commit_index = self.commit_index.min(self.storage.durable_position.1);
+            Self::keep_values([Self::kept_values(io)[0], commit_index], io);
+        }
         io.write(None, Some((from_index, entries)));
+    }
+
+    pub(super) fn write_bootstrap_entry(&mut self, io: &mut NodeEffects<'_>) {
+        Variant::BootstrapEntry.record_deviation_if(true);
+        // After a crash between the two writes, the node goes on without the entry.
+        self.persist_vote(1, None, io);
+        self.sync(io);
+        self.persist_entries(1, &[Entry { term: 1, command: None }], io);
+    }
+
+    /// The last term that the node has led, and its commit index. Each is 0 without the variant that keeps it.
+    pub(super) fn kept_values(io: &NodeEffects<'_>) -> [u64; 2] {
+        let (words, _) = io.kept().as_chunks();
+        [0, 1].map(|position| words.get(position).copied().map_or(0, u64::from_le_bytes))
+    }
+
+    pub(super) fn keep_values(values: [u64; 2], io: &mut NodeEffects<'_>) {
+        io.keep(values.map(u64::to_le_bytes).as_flattened());
     }
 
     pub(super) fn sync(&mut self, io: &mut NodeEffects<'_>) {
