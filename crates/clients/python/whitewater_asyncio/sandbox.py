@@ -22,6 +22,7 @@ from whitewater_machine.clock import Clock
 from whitewater_machine.patching import Substitute, replace_everywhere
 
 from .endpoints import USE_ENDPOINTS, Loop, choose_address
+from .shared_state import is_in_project
 
 if TYPE_CHECKING:
     from .node import AsyncioNode
@@ -80,9 +81,7 @@ class Sandbox:
     def _claim_modules(self, node: AsyncioNode) -> None:
         """What a node imports from the project is its own, so globals are neither shared nor survive a crash."""
         for name, module in list(islice(sys.modules.items(), self._module_count, None)):
-            file = getattr(module, "__file__", None) or next(iter(getattr(module, "__path__", ())), "")
-            is_installed = file.startswith(os.path.dirname(os.__file__)) or "-packages" in file
-            if file and not is_installed and not file.endswith((".so", ".pyd", "_pb2.py")):
+            if is_in_project(module):
                 node.modules[name] = module
         for name in node.modules:
             # Otherwise `from package import module` would find this node's copy in a shared package.
