@@ -115,7 +115,7 @@ impl CoverageTracker {
 
     /// Counts the elections, truncations and commits in a step. `other_leaders` is a bitmask of the other
     /// nodes that consider themselves leader.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn on_step(
         &mut self,
         step: &ObservedStep,

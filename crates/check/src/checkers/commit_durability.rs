@@ -28,7 +28,7 @@ impl CommitDurabilityChecker {
         *self = Self::default();
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn on_step(
         &mut self,
         step: &ObservedStep,

@@ -17,7 +17,7 @@ use crate::types::{Index, NodeId};
 
 /// Checks a step in which a leader's commit index advanced. `durable_nodes_at_commit` returns a bitmask
 /// of the nodes on which an entry was durable when the leader first treated the entry as committed.
-#[inline]
+#[inline(always)]
 pub(crate) fn on_step(
     step: &ObservedStep,
     logs: &[TrackedLog],

@@ -11,7 +11,7 @@ use crate::checkers::acknowledged_matches::PeerAcknowledgement;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::internal::exercised::OptionalCheck;
-use crate::observe::{Kind, MessageInfo, Observation, Observe, Role};
+use crate::observe::{Kind, MessageInfo, Observation, Observe, Progress, Role};
 use crate::property::Property;
 use crate::state::logs::TrackedLog;
 use crate::state::observations::{ObservedNodes, ObservedStep};
@@ -140,7 +140,7 @@ impl MonotonicityChecker {
 
     /// If the node is leader, checks matchIndex and nextIndex for the peers that it exchanged messages
     /// with in this step.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn check_contacted_peers(
         &mut self,
         at: At,
@@ -171,22 +171,26 @@ impl MonotonicityChecker {
         while peer_mask != 0 {
             let peer = NodeId(peer_mask.trailing_zeros() as u8);
             peer_mask &= peer_mask - 1;
-            self.check_peer(at, term, peer, replica, cluster, violations);
+            let Some(progress) = replica.progress(peer) else { continue };
+            violations.mark_exercised(OptionalCheck::MatchIndex);
+            if progress.match_index
+                != self.match_indexes[at.node.slot() * self.node_count + peer.slot()].index
+            {
+                self.check_peer((at, term), (peer, progress), replica, cluster, violations);
+            }
         }
     }
 
-    #[inline]
+    /// Checks a matchIndex that differs from the highest one so far.
+    #[inline(never)]
     fn check_peer(
         &mut self,
-        at: At,
-        term: Term,
-        peer: NodeId,
+        (at, term): (At, Term),
+        (peer, progress): (NodeId, Progress),
         replica: &(impl Observe + ?Sized),
         cluster: (&ObservedNodes, &[TrackedLog]),
         violations: &mut Findings,
     ) {
-        let Some(progress) = replica.progress(peer) else { return };
-        violations.mark_exercised(OptionalCheck::MatchIndex);
         let (match_index, next_index) = (progress.match_index, progress.next_index);
         let highest_match = &mut self.match_indexes[at.node.slot() * self.node_count + peer.slot()];
         // A leader may lower the matchIndex of a peer that has lost its disk.

@@ -112,7 +112,9 @@ impl PersistBeforeSendChecker {
                 at,
             });
         }
-        if sender.is_durable(info.term, one_vote_a_term::voted_candidate(at, to, info))
+        // Nearly every message is one of these two, which carry no vote.
+        if matches!(info.kind, Kind::AppendEntries | Kind::AppendEntriesReply) && sender.term >= info.term
+            || sender.is_durable(info.term, one_vote_a_term::voted_candidate(at, to, info))
             || sender.may_send_before_fsync(info, log)
         {
             return false;
@@ -152,7 +154,7 @@ impl PersistBeforeSendChecker {
 
     /// At the end of a step, checks that each entry the node acknowledged was durable when the
     /// acknowledgement was sent, and is its leader's.
-    #[inline(never)]
+    #[inline(always)]
     pub(crate) fn on_step(
         &mut self,
         at: At,

@@ -225,7 +225,7 @@ impl Checks {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn on_send_as_leader(&mut self, at: At, to: NodeId, info: &MessageInfo) {
         self.figure_2.on_send_request(at, to, info.term);
         if self.election_safety.on_send(at, to, info, &mut self.violations) {
@@ -557,7 +557,7 @@ impl Checks {
     }
 
     /// Reads the changed part of the log, unless the change is implausibly large.
-    #[inline]
+    #[inline(always)]
     fn track_log(
         &mut self,
         at: At,
@@ -608,7 +608,7 @@ impl Checks {
     }
 
     /// Runs every checker on an observed step, safety properties first.
-    #[inline]
+    #[inline(always)]
     fn check_observation(&mut self, step: &ObservedStep, replica: &(impl Observe + ?Sized)) {
         // Update the configuration first, because the checkers below count quorums in it.
         if self.quorums.has_dynamic_membership {
