@@ -107,8 +107,11 @@ impl Chain<'_> {
                 && !self.run.is_quorum(QuorumKind::Election, members, contacted_voter_mask & live_voter_mask)
                 && self.run.is_leaderless(recording.moment_before(first_pos))
             {
+                // With priorities, a node lets some timeouts pass, and may have campaigned after the deadline.
+                let remedy =
+                    if rpc_names.len() > 1 { "; if it waits by design, raise settle_within" } else { "" };
                 let text = format!(
-                    "{node} sends no {} to {}{}, or later, so it cannot reach a quorum of {}",
+                    "{node} sends no {} to {}{}, or later, so it cannot reach a quorum of {}{remedy}",
                     rpc_names.join(" or "),
                     format_nodes(live_voter_mask & !contacted_voter_mask),
                     self.run
