@@ -103,6 +103,9 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
         ..SuiteScenario::with_text("bridged-leader", include_str!("bridged-leader.json"))
     },
     SuiteScenario::with_text("calm-idle", include_str!("calm-idle.json")).keeping_expectations(),
+    SuiteScenario::with_text("calm-five", include_str!("calm-five.json"))
+        .taking_steps(1_500)
+        .keeping_expectations(),
     SuiteScenario {
         steps_per_run: 1_500,
         program_steps_per_run: 1_500,
@@ -122,6 +125,10 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
         program_steps_per_run: 300,
         ..SuiteScenario::with_text("late-rejection", include_str!("late-rejection.json")).forcing_timeout()
     },
+    SuiteScenario::with_text("late-fsync", include_str!("late-fsync.json"))
+        .taking_steps(450)
+        .for_programs(450, 3)
+        .forcing_timeout(),
     scripted_scenario("election/first-leader", 1_200),
     scripted_scenario("election/split-vote", 950).forcing_timeout(),
     scripted_scenario("election/stale-log", 240).forcing_timeout(),

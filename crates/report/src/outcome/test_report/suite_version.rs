@@ -4,25 +4,28 @@ use whitewater_check::exemptions::{Cause, KnownFailure};
 use whitewater_components::internal::kind_of_cause;
 
 /// The version of the suite and of the checks. A test says when to raise it.
-pub const SUITE_VERSION: u64 = 4;
+pub const SUITE_VERSION: u64 = 5;
 
 /// The words in a cause that only newer checks report, each with the first version of the suite that had those checks for certain.
-const NEWER_NAMES: [(u64, &[&str]); 1] = [(
-    4,
-    &[
-        "SentWithoutLeading",
-        "SentBeyondLog",
-        "KeptOnDisk",
-        "StoredStaleEntries",
-        "AcknowledgedStaleRequest",
-        "StoodAsLeader",
-        "StoodSoon",
-        "FellSilent",
-        "StoodAfterSilence",
-        "StoodWithLog",
-        "VotedWithLog",
-    ],
-)];
+const NEWER_NAMES: [(u64, &[&str]); 2] = [
+    (
+        4,
+        &[
+            "SentWithoutLeading",
+            "SentBeyondLog",
+            "KeptOnDisk",
+            "StoredStaleEntries",
+            "AcknowledgedStaleRequest",
+            "StoodAsLeader",
+            "StoodSoon",
+            "FellSilent",
+            "StoodAfterSilence",
+            "StoodWithLog",
+            "VotedWithLog",
+        ],
+    ),
+    (5, &["NeglectedFollower", "AcknowledgedOtherEntry"]),
+];
 
 /// The first version of the suite in which a failure could have this cause.
 pub(super) fn first_suite_version(cause: &Cause) -> u64 {
