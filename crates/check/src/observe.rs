@@ -132,6 +132,12 @@ pub trait Observe {
         false
     }
 
+    /// Returns true if this node relies on nextIndex always exceeding matchIndex. The `monotonicity` check then also reports
+    /// a late rejection that lowers nextIndex that far, which figure 2 allows.
+    fn keeps_next_index_above_match_index(&self) -> bool {
+        false
+    }
+
     /// The node's current configuration (§6), or `None` if the system does not support membership changes. A
     /// node that has no configuration yet returns an empty one.
     fn membership(&self) -> Option<Membership> {

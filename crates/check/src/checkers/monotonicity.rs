@@ -175,13 +175,14 @@ impl MonotonicityChecker {
             violations.mark_exercised(OptionalCheck::MatchIndex);
             if progress.match_index
                 != self.match_indexes[at.node.slot() * self.node_count + peer.slot()].index
+                || progress.next_index <= progress.match_index
             {
                 self.check_peer((at, term), (peer, progress), replica, cluster, violations);
             }
         }
     }
 
-    /// Checks a matchIndex that differs from the highest one so far.
+    /// Checks a matchIndex that differs from the highest one so far, or that nextIndex does not exceed.
     #[inline(never)]
     fn check_peer(
         &mut self,
@@ -204,7 +205,10 @@ impl MonotonicityChecker {
                 vec![match_evidence(previous_match.at, previous_match.index), match_evidence(at, match_index)]
             };
             violations.report(Property::Monotonicity, at, evidence);
-        } else if next_index <= match_index && (1..match_index).contains(&highest_match.index) {
+        } else if next_index <= match_index
+            && ((1..match_index).contains(&highest_match.index)
+                || replica.keeps_next_index_above_match_index())
+        {
             // Only a success must advance nextIndex. A late rejection may lower it to any index (figure 2). After a
             // membership change, the earlier matchIndex is unknown.
             let match_statement = Statement::MatchIndex { term, index: match_index, peer };

@@ -25,10 +25,12 @@ pub(crate) fn check_mismatch(
     if (state.role, state.term, follower.look().term) != (Role::Leader, term, term) {
         return;
     }
-    // A step of the leader that has not ended may have appended the entry.
-    let may_be_unobserved = index > logs[leader.slot()].in_memory.last_index()
-        && follower.term(index).is_none_or(|entry_term| entry_term == term);
-    if !may_be_unobserved {
+    // The leader may have sent an entry of its own term from a step that has not ended, or with a wrong predecessor.
+    let may_be_from_leader = match follower.term(index) {
+        Some(entry_term) => entry_term == term,
+        None => index > logs[leader.slot()].in_memory.last_index(),
+    };
+    if !may_be_from_leader {
         let statement = Statement::AcknowledgedOtherEntry { leader, term, index };
         violations.report(Property::Monotonicity, at, || vec![Evidence::new(at, statement)]);
     }

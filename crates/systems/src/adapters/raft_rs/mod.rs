@@ -388,6 +388,11 @@ impl Observe for Server {
         Some(Progress { match_index: progress.matched, next_index: progress.next_idx })
     }
 
+    // The library's maintainers treat the opposite as a bug (tikv/raft-rs#557).
+    fn keeps_next_index_above_match_index(&self) -> bool {
+        true
+    }
+
     fn leads_unheard(&self) -> Option<Nanos> {
         self.step_down_timeout
     }

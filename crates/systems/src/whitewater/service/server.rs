@@ -447,6 +447,10 @@ impl Observe for Server {
         Some(Progress { match_index: progress.match_index, next_index: progress.next_index })
     }
 
+    fn keeps_next_index_above_match_index(&self) -> bool {
+        true
+    }
+
     fn leads_unheard(&self) -> Option<Nanos> {
         Some(self.step_down_timeout + self.raft.node().extra_quorum_timeout())
     }
