@@ -262,9 +262,10 @@ def check_recovery() -> None:
           hello={"hibernates": True})
     # The load would add 60,000 entries before the limit, so it is throttled.
     check("NeverCommits", "run flooded.json", 3, "commits nothing while clients keep writing", "ends at entry 1947")
-    # A longer deadline is suggested only if no step breaks a rule.
+    # A longer deadline is suggested if no step breaks a rule, or if a design may break that rule on purpose.
     check("SendsOneEntryPerHeartbeat", "run backlog.json --set settle_within=1ms", 3, "raise settle_within")
-    assert "settle_within" not in check("WaitsBeforeElections", "run restarted.json", 3, "breaks §5.2")
+    output = check("WaitsBeforeElections", "run restarted.json", 3, "breaks §5.2", "if it waits by design")
+    assert output.count("settle_within") == 1
     check("WaitsBeforeElections", "run restarted.json", 0, project='settle_within = "2m"')
 
 

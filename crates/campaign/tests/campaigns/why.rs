@@ -503,7 +503,9 @@ const LEADERLESS_RUNS: [(&str, u32); 2] = [
 #[test]
 fn long_leaderless_run_is_explained() {
     for (scenario, min_steps) in LEADERLESS_RUNS {
-        let (verdict, explanation) = explain_seed(&parse_scenario(scenario), None, 1);
+        // Bad timing would excuse the correct Raft.
+        let (verdict, explanation) =
+            explain_seed(&parse_scenario(scenario), Some("votes-once-and-for-all"), 1);
         assert!(verdict.steps > min_steps && verdict.outcome() == Outcome::Unmet, "{} steps", verdict.steps);
         let text = render_lines(&explanation);
         assert!(text.iter().any(|line| line.contains("still no leader")), "{text:#?}");

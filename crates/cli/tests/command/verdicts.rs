@@ -452,12 +452,20 @@ fn standing_delay_excuses_only_a_stall_that_ends_with_it() {
     let fields = r#""run_for": "3s", "timeline": [{ "at": "1s", "do": { "delay": { "takes": "400ms" } }, "standing": true }]"#;
     let folder = Folder::new("control", fields);
     let text = folder.expect(0, "run a.json --seeds 10", &["recovery not checked in 10 runs"]);
-    assert!(text.contains("prevents it); RECOVERY NEVER CHECKED in a"), "{text}");
+    assert!(text.contains("bad timing); RECOVERY NEVER CHECKED in a"), "{text}");
     folder.expect(
         3,
         "run a.json --seeds 10 --bug votes-once-and-for-all",
-        &["0 runs passed", "the check made the timing good"],
+        &["0 runs passed", "this control run made the timing good"],
     );
+}
+
+#[test]
+fn run_that_breaks_an_invariant_gets_its_control_too() {
+    let fields = standing(&[r#"{ "duplicate": { "kind": "request_vote" } }"#]);
+    let text =
+        Folder::new("invariant", &fields).expect(1, "run a.json --seeds 5 --bug heartbeats-too-slow", &[]);
+    assert!(!text.contains("NEVER CHECKED"), "{text}");
 }
 
 #[test]

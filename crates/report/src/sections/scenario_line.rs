@@ -113,7 +113,7 @@ fn status_note(subject: &Subject, summary: &Summary) -> Option<(Style, String)> 
                 .only
                 .as_ref()
                 .and_then(|verdict| verdict.liveness_skip_reason())
-                .unwrap_or("a fault prevents recovery");
+                .unwrap_or("a fault or bad timing prevents recovery");
             Some((Style::Notice, with_run_count(summary.totals.impossible, reason)))
         }
         ScenarioStatus::Held if summary.omitted_probes() > 0 => {

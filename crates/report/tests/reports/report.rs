@@ -307,7 +307,7 @@ fn scenario_line_reports_skipped_liveness_check() {
     let line = Columns::of([&subject])
         .line(&subject, &summary_of_runs(seeds, vec![passing_verdict(1), unrecoverable_run]))
         .to_string();
-    assert_eq!(line, "PASS swarm  seeds 1..2  a fault prevents recovery in 1 of 2 runs\n");
+    assert_eq!(line, "PASS swarm  seeds 1..2  a fault or bad timing prevents recovery in 1 of 2 runs\n");
 }
 
 #[test]

@@ -33,9 +33,11 @@ impl ControlRun {
         let (relief, time) = self.relief.map(|(relief, time)| (relief, format_duration(time)))?;
         Some(match relief {
             Relief::GoodTiming => {
-                format!("; {FAILED_TIMING_CONTROL}, because the check made the timing good at {time}")
+                format!("; {FAILED_TIMING_CONTROL}, because this control run made the timing good at {time}")
             }
-            Relief::NoFilters => format!("; {FAILED_FILTER_CONTROL}, because the check ended them at {time}"),
+            Relief::NoFilters => {
+                format!("; {FAILED_FILTER_CONTROL}, because this control run ended them at {time}")
+            }
         })
     }
 }

@@ -29,12 +29,20 @@ pub(crate) fn may_need_control(plan: &Plan) -> bool {
     let latency = links.map(|link| link.latency.median()).max().unwrap_or(0);
     let round_trip = latency.saturating_mul(2).saturating_add(plan.disk.sync.median());
     round_trip >= plan.timing.election_timeout_min / ROUND_TRIPS_PER_TIMEOUT
+        || random_range(plan).is_some_and(|range| range < round_trip)
         || timeline_actions(plan).any(|entry| entry.entry.standing && is_filter_or_drift(entry.action))
 }
 
 /// The longest latency and fsync of a control run.
 pub(super) fn good_latency(view: &ClusterView<'_>) -> Nanos {
-    view.nodes().map(|node| shortest_timeout(view, node)).min().unwrap_or(0) / GOOD_LATENCIES_PER_TIMEOUT
+    let timeout = view.nodes().map(|node| shortest_timeout(view, node)).min().unwrap_or(0);
+    (timeout / GOOD_LATENCIES_PER_TIMEOUT).min(random_range(view.plan).unwrap_or(Nanos::MAX))
+}
+
+/// The width of the range of election timeouts. `None` for a fixed timeout, which no latency makes good (§5.2).
+fn random_range(plan: &Plan) -> Option<Nanos> {
+    let range = plan.timing.election_timeout_max.saturating_sub(plan.timing.election_timeout_min);
+    (range > 0).then_some(range)
 }
 
 /// The min election timeout, or the node's limit for CheckQuorum if that is shorter.
@@ -67,16 +75,22 @@ impl Recovery {
             nodes_in_mask(nodes)
                 .any(|other| view.on_clock_of(other, timeout) != view.on_clock_of(*node, timeout))
         };
-        let cause = if round_trip
-            >= timeout_of(fastest) / if has_stable_leader { 1 } else { ROUND_TRIPS_PER_TIMEOUT }
-        {
+        let describe_round_trip = |comparison: &str, limit| {
             format!(
-                "a round trip takes {}, and {fastest} can time out after {}",
+                "a round trip takes {}, {comparison} {}",
                 format_duration(round_trip),
-                format_duration(timeout_of(fastest))
+                format_duration(limit)
             )
+        };
+        let timeout = timeout_of(fastest);
+        let cause = if round_trip >= timeout {
+            describe_round_trip(&format!("and {fastest} can time out after"), timeout)
         } else if has_stable_leader {
             return None;
+        } else if round_trip >= timeout / ROUND_TRIPS_PER_TIMEOUT {
+            describe_round_trip(&format!("at least half of {fastest}'s shortest timeout of"), timeout)
+        } else if let Some(range) = random_range(view.plan).filter(|range| *range < round_trip) {
+            describe_round_trip("and election timeouts differ by at most", range)
         } else if let Some(node) = nodes_in_mask(drifting_nodes).find(has_own_clock) {
             format!("a standing `drift` changes the timeouts of {node}")
         } else if links.iter().any(|&(from, to)| view.environment.interceptor.repeats_vote_requests(from, to))

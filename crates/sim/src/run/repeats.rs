@@ -82,20 +82,22 @@ impl<S: System> Simulation<S> {
     /// Answers the questions of the usual run, which has just ended with the verdict `usual`.
     fn answer(&mut self, plan: &Plan, settings: &Settings, usual: &Verdict) -> Result<Answers, Unsupported> {
         let questions = std::mem::take(&mut self.open_questions);
-        if has_failed_by_itself(usual) {
+        if has_stalled_or_ended_early(usual) {
             return Ok(Answers::default());
         }
         let is_cut_short = |repetition: &Verdict| repetition.events >= settings.max_events;
+        // A run goes on after it has broken an invariant, and reports its excuse, so that needs a control too.
         if let Some(variant) = questions.control.filter(|_| !self.exemptions.waives(Property::Progress)) {
             let control = self.run_once(plan.clone(), settings, None, None, variant)?;
             // A control run that ends early, as in a message storm, has shown no recovery.
             let has_recovered =
                 matches!(control.settling, RecoveryOutcome::Settled | RecoveryOutcome::Impossible);
-            if !has_recovered || control.violation.is_some() || is_cut_short(&control) {
+            let has_new_violation = control.violation.is_some() && usual.violation.is_none();
+            if !has_recovered || has_new_violation || is_cut_short(&control) {
                 return Ok(Answers { variant, ..Answers::default() });
             }
         }
-        if questions.expectations.is_empty() {
+        if questions.expectations.is_empty() || has_failed_by_itself(usual) {
             return Ok(Answers::default());
         }
         let variant = CheckVariant::StartsWithAllNodes;
@@ -117,9 +119,11 @@ impl<S: System> Simulation<S> {
 
 /// Returns true if the run has a violation, a stall or an early end that the scenario does not expect.
 fn has_failed_by_itself(verdict: &Verdict) -> bool {
-    verdict.outcome() == Outcome::Violated
-        || unexpected_stall(verdict).is_some()
-        || EarlyEnd::of_run(verdict).is_some()
+    verdict.outcome() == Outcome::Violated || has_stalled_or_ended_early(verdict)
+}
+
+fn has_stalled_or_ended_early(verdict: &Verdict) -> bool {
+    unexpected_stall(verdict).is_some() || EarlyEnd::of_run(verdict).is_some()
 }
 
 /// Returns false for most plans, which then need neither a copy nor a trial.

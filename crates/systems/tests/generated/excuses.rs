@@ -181,6 +181,21 @@ fn correct_raft_fails_under_no_delay_of_the_only_node_that_can_commit() {
 }
 
 #[test]
+fn correct_raft_fails_with_no_range_of_timeouts_that_keeps_splitting_votes() {
+    let mut files = Vec::new();
+    for max_timeout in ["150001us", "151ms", "155ms"] {
+        for (node_count, latency) in [(2, "1ms"), (2, "30ms"), (4, "10ms"), (4, "30ms")] {
+            files.push(json!({
+                "version": 1, "name": "narrow", "nodes": node_count, "run_for": "1s", "latency": latency,
+                "election_timeout": ["150ms", max_timeout],
+            }));
+        }
+    }
+    files.retain(|file| runs(file, 1..=10).any(|verdict| verdict.failures().next().is_some()));
+    assert!(files.is_empty(), "{}", Value::from(files));
+}
+
+#[test]
 fn isolated_node_excuses_no_stall_of_the_others() {
     let standing = |action: Value| json!({ "at": "0s", "do": action, "standing": true });
     let is_isolated = standing(json!({ "isolate": { "node": "n5" } }));

@@ -113,8 +113,13 @@ fn split_votes_on_a_slow_link_are_not_a_stall() {
                 "network": {{ "latency": "1ms", "links": [{{ "to": "n2", "latency": "120ms" }}] }} }}"#
         );
         let scenario = Scenario::parse("slow.json", &scenario_json).unwrap();
-        let outcomes = (1..=200).map(|seed| run_plan(scenario.plan(seed), &Settings::default()).outcome());
-        outcomes.filter(|outcome| *outcome != Outcome::Held).count()
+        let verdicts = (1..=200).map(|seed| run_plan(scenario.plan(seed), &Settings::default()));
+        // A stage that runs out of time is excused here, because the timing is bad.
+        verdicts
+            .filter(|verdict| {
+                (verdict.outcome(), verdict.settling) != (Outcome::Held, RecoveryOutcome::Settled)
+            })
+            .count()
     };
     assert!(count_stalls(r#""settle_within": "4s","#) > 0, "20 election timeouts are sometimes too few");
     assert_eq!(count_stalls(""), 0);

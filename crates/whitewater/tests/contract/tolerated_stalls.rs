@@ -350,6 +350,6 @@ fn stall_fails_liveness_if_only_unused_message_kinds_are_blocked() {
 #[test]
 fn no_message_delay_excuses_a_stall_that_outlasts_it() {
     let delay_to_n2 = |duration| format!(r#""delay": {{ "to": "n2", "takes": "{duration}" }}"#);
-    assert_stalls(&[NEVER_LEADS], &[CRASH_N3, &delay_to_n2("10s")], "because the check ended them");
+    assert_stalls(&[NEVER_LEADS], &[CRASH_N3, &delay_to_n2("10s")], "because this control run ended them");
     assert_stalls(&[NEVER_LEADS], &[CRASH_N3, &delay_to_n2("100ms")], "no leader, although {n1, n2} are up");
 }

@@ -201,7 +201,7 @@ impl TestReport {
         let details = [
             self.regressions.as_ref().and_then(Regressions::limitations),
             describe_if_nonzero(runs.excused, |n| {
-                format!("recovery not checked in {} (a fault prevents it)", pluralize(n, "run"))
+                format!("recovery not checked in {} (a fault or bad timing)", pluralize(n, "run"))
             }),
             self.never_checked_recovery(),
             runs.unprobed

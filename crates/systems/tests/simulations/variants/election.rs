@@ -139,7 +139,25 @@ impl Node {
         }
     }
 
-    pub(super) fn grant_vote(
+    pub(super) fn handle_vote_request(
+        &mut self,
+        from: NodeId,
+        request: &Message,
+        last_entry: LogPosition,
+        was_leader: bool,
+        io: &mut NodeEffects<'_>,
+    ) {
+        let is_current_term = request.term == self.term;
+        let granted = is_current_term && self.grant_vote(from, last_entry, io);
+        if granted || !is_current_term || !self.uses(Variant::SilentRefusals) {
+            self.send_with_time(from, request.sent_at, Body::VoteReply(granted), io);
+        }
+        if was_leader && !self.is_leader() && !granted && self.uses(Variant::CampaignsWhenDeposed) {
+            self.campaign(io);
+        }
+    }
+
+    fn grant_vote(
         &mut self,
         candidate: NodeId,
         candidate_last_entry: LogPosition,

@@ -280,13 +280,7 @@ impl Node {
                 self.send_with_time(to, sent_at, Body::RelayedSnapshot(from, snapshot), io);
             }
             Body::RequestVote { last_entry, .. } => {
-                let granted = is_current_term && self.grant_vote(from, last_entry, io);
-                if granted || !is_current_term || !self.uses(Variant::SilentRefusals) {
-                    self.send_with_time(from, sent_at, Body::VoteReply(granted), io);
-                }
-                if was_leader && !self.is_leader() && !granted && self.uses(Variant::CampaignsWhenDeposed) {
-                    self.campaign(io);
-                }
+                self.handle_vote_request(from, message, last_entry, was_leader, io)
             }
             Body::PreVote(last_entry) => self.handle_pre_vote(from, message, last_entry, io),
             Body::PreVoteReply(true) if self.pre_vote_start_step == Some(sent_at.step) => self.add_vote(from),
