@@ -118,6 +118,26 @@ fn leadership_transfer_to_lagging_follower_is_rejected() {
 }
 
 #[test]
+fn every_timeout_now_of_a_step_is_judged_in_that_step() {
+    let mut harness = cluster_with_two_followers();
+    let kind = Kind::Named(MessageName::new("TimeoutNow").expect("the name is short"));
+    let timeout_now = MessageInfo { kind, term: 3, ..MessageInfo::default() };
+    harness.send(1, 2, timeout_now);
+    harness.send(1, 3, timeout_now);
+    harness.finish_step(1);
+    harness.elect(1, 4, &[1, 2]);
+    harness.node(1).peer_progress = vec![None, Some((2, 3)), Some((1, 2))];
+    send_named_message(&mut harness, (1, 2), "TimeoutNow", None);
+    harness.assert_no_violation();
+
+    let timeout_now = MessageInfo { term: 4, ..timeout_now };
+    harness.send(1, 2, timeout_now);
+    harness.send(1, 3, timeout_now);
+    harness.finish_step(1);
+    harness.assert_only_violation(Property::TransferByTheRule);
+}
+
+#[test]
 fn election_triggered_by_timeout_now_message_from_old_term_is_rejected() {
     let handle_timeout_now = |follower_term: u64, starts_election: bool| {
         let mut harness = cluster_with_two_followers();

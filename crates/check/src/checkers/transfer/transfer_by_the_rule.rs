@@ -71,7 +71,11 @@ impl TimeoutNowChecker {
         replica: &(impl Observe + ?Sized),
         violations: &mut Findings,
     ) -> bool {
-        self.check_sent_timeout_now(at, state, replica, violations);
+        // A node that batches its output can send several in one step.
+        while let Some(position) = self.sent_timeout_nows.iter().position(|(from, _)| *from == at.node) {
+            let (_, to) = self.sent_timeout_nows.swap_remove(position);
+            Self::check_sent_timeout_now(at, to, state, replica, violations);
+        }
         let Some(position) =
             self.stale_timeout_nows.iter().position(|timeout_now| timeout_now.node == at.node)
         else {
@@ -89,18 +93,14 @@ impl TimeoutNowChecker {
         started_election
     }
 
-    /// Checks that the target of a TimeoutNow sent in this step, if any, had caught up.
+    /// Checks that the target of a TimeoutNow sent in this step had caught up.
     fn check_sent_timeout_now(
-        &mut self,
         at: At,
+        to: NodeId,
         state: &Observation,
         replica: &(impl Observe + ?Sized),
         violations: &mut Findings,
     ) {
-        let Some(position) = self.sent_timeout_nows.iter().position(|(from, _)| *from == at.node) else {
-            return;
-        };
-        let (_, to) = self.sent_timeout_nows.swap_remove(position);
         // Without the leader's matchIndex for the target, there is nothing to check.
         let Some(target_progress) = replica.progress(to).filter(|_| state.role == Role::Leader) else {
             return;
