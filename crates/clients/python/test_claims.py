@@ -78,6 +78,12 @@ def main() -> None:
     read = {"at": "500ms", "do": {"request": {"node": "n1", "client": 1, "what": {"get": 0}}}}
     check({"lease_reads": 1}, [silence, read], None)
     check({"lease_reads": 1, "strict_lease": 1}, [silence, read], "fresh_reads")
+
+    # Only a lease obliges a restarted node to refuse votes.
+    restart = {"at": "100ms", "do": {"crash": {"node": "n2"}}, "for": "1ms"}
+    rival = [{"at": "100ms", "do": {"isolate": {"node": "n1"}}}, {"at": "110ms", "do": {"timeout": {"node": "n3"}}}]
+    check({"leads_unheard": 10**10}, [restart, *rival], None)
+    check({"leads_unheard": 10**10, "lease_reads": 1}, [restart, *rival], "stays_with_leader")
     check({"leads_unheard": 200_000_000}, [silence], "steps_down_in_time")
 
 

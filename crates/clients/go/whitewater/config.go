@@ -55,6 +55,8 @@ type Config struct {
 	Stacks bool
 	// KitLimits lists what the kit that hosts the Raft cannot test.
 	KitLimits []string
+	// DrawnOptions are those of Program.Options that the nodes draw from Start.Luck unless they are set.
+	DrawnOptions []string
 
 	_ struct{}
 }
@@ -111,15 +113,8 @@ func (c *Config) declare(hello *line) {
 	if c.NoPreloading {
 		hello.truth("no_preloading", true)
 	}
-	if len(c.KitLimits) > 0 {
-		hello.key("kit_limits")
-		hello.raw("[")
-		for _, limit := range c.KitLimits {
-			hello.comma()
-			hello.quoted(limit)
-		}
-		hello.raw("]")
-	}
+	hello.texts("kit_limits", c.KitLimits)
+	hello.texts("drawn_options", c.DrawnOptions)
 	if c.Stacks {
 		hello.truth("stacks", true)
 	}
@@ -169,4 +164,18 @@ func (c *Config) declare(hello *line) {
 	if c.InterleaveRuns {
 		hello.number("slots", slots)
 	}
+}
+
+// texts adds a list of strings, unless it is empty.
+func (l *line) texts(name string, values []string) {
+	if len(values) == 0 {
+		return
+	}
+	l.key(name)
+	l.raw("[")
+	for _, value := range values {
+		l.comma()
+		l.quoted(value)
+	}
+	l.raw("]")
 }

@@ -87,6 +87,13 @@ pub fn declared_options() -> &'static [String] {
     REGISTERED_PROGRAM.get().map_or(&[], |program| &program.hello.options)
 }
 
+/// The options that the program draws by itself.
+#[doc(hidden)]
+#[must_use]
+pub fn drawn_options() -> &'static [String] {
+    REGISTERED_PROGRAM.get().map_or(&[], |program| &program.hello.drawn_options)
+}
+
 /// What the program's kit cannot test. Empty if it uses no kit.
 #[doc(hidden)]
 #[must_use]

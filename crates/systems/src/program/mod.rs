@@ -45,7 +45,8 @@ use whitewater_sim::replica::{
 use whitewater_sim::run::Simulation;
 
 pub use crate::program::link::{
-    Peer, Starter, declared_options, has_fast_steps, is_registered, kit_limits, pause_at_next_event,
+    Peer, Starter, declared_options, drawn_options, has_fast_steps, is_registered, kit_limits,
+    pause_at_next_event,
 };
 pub use crate::program::protocol::schema;
 
@@ -123,9 +124,14 @@ impl ExternalProgram {
             return Err(Unsupported(unknown_option_error(command_line, unknown_name, &hello.options)));
         }
         let has_dynamic_membership = config.options.get(MEMBERS_OPTION).is_some_and(|members| *members > 0);
+        // Only a lease obliges a restarted node to refuse votes, so a program must be able to turn that off.
+        let lease_option = "lease_reads";
+        let has_leases = hello.leases
+            && (!hello.options.iter().any(|name| name == lease_option)
+                || config.options.get(lease_option).is_some_and(|value| *value > 0));
         let abilities = [
             (hello.transfer, Ability::Transfer),
-            (hello.leases, Ability::Leases),
+            (has_leases, Ability::Leases),
             (hello.hibernates, Ability::Hibernates),
             (hello.flow_control, Ability::FlowControl),
             (has_dynamic_membership, Ability::Members),

@@ -305,6 +305,9 @@ pub(super) struct Hello {
     /// What the kit that hosts the Raft cannot test, each with an optional remedy after `; `. A pass lists them.
     #[serde(default)]
     pub(super) kit_limits: Vec<String>,
+    /// The options that the nodes draw from `luck` unless a scenario sets them. A pass does not list them as untested.
+    #[serde(default)]
+    pub(super) drawn_options: Vec<String>,
 }
 
 /// The response to `stacks`: a line for each place, the most suspicious first.

@@ -36,6 +36,8 @@ pub(super) struct ProgramNode {
     /// The index and term of the last entry in the snapshot.
     snapshot_index_and_term: (Index, Term),
     log: Vec<Entry>,
+    /// The first index that the program has reported in its state since it last wrote entries.
+    first_unwritten_index: Option<Index>,
     /// The entries of the record being written. Kept between steps for its allocation.
     record_entries: Vec<Entry>,
     match_and_next_indexes: Vec<Option<[Index; 2]>>,
@@ -171,6 +173,7 @@ impl ProgramNode {
             },
             snapshot_index_and_term: (start_state.snapshot.last_index, start_state.snapshot.last_term),
             log: start_state.log.to_vec(),
+            first_unwritten_index: None,
             record_entries: Vec::new(),
             match_and_next_indexes: Vec::new(),
             members,
@@ -367,8 +370,11 @@ impl ProgramNode {
         if let Some((from, entries)) = suffix {
             // A program may write its remaining entries again with a snapshot, which truncates nothing.
             if snapshot.is_none_or(|snapshot| from != snapshot.last_index + 1) || self.log != entries {
-                self.replace_suffix(from, entries);
+                // Writing the entries that were only in memory truncates nothing either.
+                let shown_count = self.count_shown_entries(from, entries);
+                self.replace_suffix(from + shown_count as Index, &entries[shown_count..]);
             }
+            self.first_unwritten_index = None;
             (from..)
                 .zip(&record.entries)
                 .for_each(|(index, entry)| store.record_entry(self.node, EntryPlace::Log(index), entry));
@@ -391,6 +397,16 @@ impl ProgramNode {
         if !matches_log {
             self.mark_log_changed(last_index + 1);
         }
+    }
+
+    /// How many of the entries that are written at `from` were reported before as being in memory.
+    fn count_shown_entries(&self, from: Index, entries: &[Entry]) -> usize {
+        let position = from.checked_sub(self.snapshot_index_and_term.0 + 1);
+        let shown = position
+            .filter(|_| self.first_unwritten_index.is_some_and(|first| first <= from))
+            .and_then(|position| self.log.get(position as usize..))
+            .unwrap_or_default();
+        shown.iter().zip(entries).take_while(|(shown, written)| shown == written).count()
     }
 
     fn replace_suffix(&mut self, from: Index, entries: &[Entry]) {
@@ -435,6 +451,8 @@ impl ProgramNode {
         if let Some(Tail { from, entries }) = state.log {
             let entries: Vec<Entry> = entries.iter().map(decode_entry).collect();
             self.replace_suffix(from, &entries);
+            self.first_unwritten_index =
+                Some(self.first_unwritten_index.map_or(from, |first| first.min(from)));
         }
     }
 }

@@ -82,6 +82,7 @@ pub(super) fn record_untested_features(
     let mut unused_options = declared_options(system, probe);
     let is_kit_choice = |option| KIT_CHOICES.iter().any(|choice| choice.name == option);
     unused_options.retain(|option| !used_options.contains_key(*option) && !is_kit_choice(*option));
+    unused_options.retain(|option| !program::drawn_options().iter().any(|drawn| drawn == option));
     if !unused_options.is_empty() {
         let untested_description = format!("other values of {}", unused_options.join(", "));
         suite.add_coverage_gap(
