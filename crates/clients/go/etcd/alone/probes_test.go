@@ -1,56 +1,24 @@
-// Package alone reproduces the finding of reports/found/capacity.md with the library's public API alone.
 package alone
 
 import (
 	"testing"
 
-	"go.etcd.io/etcd/raft"
-	"go.etcd.io/etcd/raft/raftpb"
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 )
 
-type node struct {
-	*raft.RawNode
-	storage *raft.MemoryStorage
-}
-
-func must(err error) {
-	if err != nil {
-		panic(err)
-	}
-}
-
-func start(id uint64) node {
-	storage, members := raft.NewMemoryStorage(), raftpb.ConfState{Voters: []uint64{1}, Learners: []uint64{2}}
-	must(storage.ApplySnapshot(raftpb.Snapshot{Metadata: raftpb.SnapshotMetadata{ConfState: members, Index: 1, Term: 1}}))
-	raw, err := raft.NewRawNode(&raft.Config{
-		ID: id, ElectionTick: 10, HeartbeatTick: 1, Storage: storage, MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 4,
-	})
-	must(err)
-	return node{raw, storage}
-}
-
-func (n node) takeMessages() []raftpb.Message {
-	ready := n.Ready()
-	must(n.storage.Append(ready.Entries))
-	n.Advance(ready)
-	return ready.Messages
-}
-
-func deliver(from, to node) {
-	for _, message := range from.takeMessages() {
-		must(to.Step(message))
-	}
-}
-
 func TestLeaderRepeatsAFullProbeForEveryHeartbeatReply(t *testing.T) {
-	leader, learner := start(1), start(2)
+	members := &raftpb.ConfState{Voters: []uint64{1}, Learners: []uint64{2}}
+	leader, learner := start(raft.Config{ID: 1, MaxSizePerMsg: 1 << 20}, members), start(raft.Config{ID: 2}, members)
 	must(leader.Campaign())
-	for i := 0; i < 50; i++ {
+	leader.takeMessages()
+	for range 50 {
 		must(leader.Propose(make([]byte, 24_000)))
 	}
 	// The learner was down until now. While it starts, 50 heartbeats wait for it.
 	leader.takeMessages()
-	for i := 0; i < 50; i++ {
+	for range 50 {
 		leader.Tick()
 	}
 	deliver(leader, learner)
@@ -58,11 +26,38 @@ func TestLeaderRepeatsAFullProbeForEveryHeartbeatReply(t *testing.T) {
 
 	copies := 0
 	for _, message := range leader.takeMessages() {
-		if message.Index == 1 && message.Size() > 1_000_000 {
+		if message.GetIndex() == 1 && proto.Size(message) > 1_000_000 {
 			copies++
 		}
 	}
 	if copies != 50 {
 		t.Errorf("the leader sent %d copies of the probe, not 50", copies)
+	}
+}
+
+func TestReorderedMessagesMakeTheLeaderRepeatItsWindow(t *testing.T) {
+	leader, follower := start(raft.Config{ID: 1}, voters(1, 2)), start(raft.Config{ID: 2}, voters(1, 2))
+	must(leader.Campaign())
+	exchange(leader, follower)
+	const entries = 100
+	for range entries {
+		must(leader.Propose([]byte("a")))
+	}
+	// No message is lost, but the leader's arrive in reverse order.
+	sent := 0
+	for len(follower.applied) < entries {
+		messages := leader.takeMessages()
+		if len(messages) == 0 {
+			leader.Tick()
+		}
+		for i := range messages {
+			message := messages[len(messages)-1-i]
+			sent += len(message.Entries)
+			must(follower.Step(message))
+		}
+		deliver(follower, leader)
+	}
+	if sent < 20*entries {
+		t.Errorf("the leader sent only %d entries for %d", sent, entries)
 	}
 }

@@ -1,0 +1,11 @@
+module etcd-raft
+
+go 1.26
+
+require (
+	go.etcd.io/raft/v3 v3.7.0
+	google.golang.org/protobuf v1.36.11
+	whitewater v0.0.0
+)
+
+replace whitewater => ../whitewater
