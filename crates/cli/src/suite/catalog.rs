@@ -129,6 +129,18 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
         .taking_steps(450)
         .for_programs(450, 3)
         .forcing_timeout(),
+    SuiteScenario::with_text("full-window", include_str!("full-window.json")).taking_steps(2_000),
+    SuiteScenario::with_text("long-pipeline", include_str!("long-pipeline.json"))
+        .taking_steps(4_500)
+        .for_programs(10_000, 1),
+    SuiteScenario::with_text("eager-rival", include_str!("eager-rival.json"))
+        .taking_steps(3_000)
+        .keeping_expectations()
+        .forcing_timeout()
+        .requiring(FeatureRequirement::AllOptions(&["pre_vote"])),
+    SuiteScenario::with_text("changes-and-transfers", include_str!("changes-and-transfers.json"))
+        .for_programs(1_000, 25)
+        .requiring(NEEDS_MEMBERSHIP_CHANGES),
     scripted_scenario("election/first-leader", 1_200),
     scripted_scenario("election/split-vote", 950).forcing_timeout(),
     scripted_scenario("election/stale-log", 240).forcing_timeout(),

@@ -50,7 +50,7 @@ fn merged_shards_equal_an_unsharded_run() {
 fn suite_scenarios_are_adapted_to_the_features_that_a_system_supports() {
     let folder = temp_dir("suite-fitted");
     let json = run_json(&folder, "test --system noraft --budget 1 -k snapshots -k late -k mixed -k leases");
-    assert_eq!((&json["result"]["runs"]["passed"], &json["exit"]), (&4.into(), &0.into()));
+    assert_eq!((&json["result"]["runs"]["passed"], &json["exit"]), (&5.into(), &0.into()));
     let notes = json["result"]["notes"].to_string();
     assert!(notes.contains("snapshot_every=0..10") && notes.contains("Ability::Transfer"), "{notes}");
     let rerun_json = run_json(&folder, "run suite/snapshots --system noraft --seed 1");
