@@ -102,6 +102,7 @@ pub(super) struct StoredSnapshot {
 pub(super) enum IoRequest {
     SaveVote(Vote<u64>),
     SaveCommit(LogId<u64>),
+    SavePurge(LogId<u64>),
     /// `(first index, entries)`: replaces the log from the first index on with the entries.
     SaveLog(Index, Vec<LogEntry>),
     Send(NodeId, Wire),
@@ -257,12 +258,15 @@ impl RaftLogStorage<Types> for SimulatedIo {
         Ok(())
     }
 
-    /// Changes only the memory: on the simulated disk, a snapshot replaces its entries when it is written.
     async fn purge(&mut self, log_id: LogId<u64>) -> StorageResult<()> {
         let mut state = self.0.borrow_mut();
         let count = state.position(log_id.index + 1);
         state.log.drain(..count);
         state.last_purged = Some(log_id);
+        // On the simulated disk, a snapshot removes its own entries when it is written.
+        if state.last_purged > state.snapshot.applied.log_id {
+            state.pending_requests.push(IoRequest::SavePurge(log_id));
+        }
         Ok(())
     }
 }

@@ -48,6 +48,8 @@ pub(crate) use options::ConfiguredOpenraft;
 const MAX_RECENT_REQUEST_IDS: usize = 1000;
 
 const COMMIT_KEY: &str = "committed";
+/// The simulated log cannot start beyond its snapshot. So a purge beyond it is stored as a value.
+const PURGE_KEY: &str = "purged";
 
 /// The size of a chunk in a scenario with `capacity`. openraft's 3 MiB would exceed its own timeout on a slow link.
 const CHUNK_BYTES: u64 = 64 * 1024;
@@ -103,10 +105,13 @@ fn recover_state(
         effects.restore(start_state.snapshot);
         snapshot = StoredSnapshot::load(start_state.snapshot, effects);
     }
-    let commit =
-        effects.stored_values().find(|(name, _)| *name == COMMIT_KEY).map(|(_, bytes)| to_words(bytes));
+    // openraft would claim the missing entries, and stop when it has to apply them. The checks cannot follow such a log.
+    assert!(
+        load_log_id(PURGE_KEY, effects) <= snapshot.applied.log_id,
+        "openraft purged its log before it stored the snapshot, and a crash has left it with neither"
+    );
     IoState {
-        saved_commit: commit.map(|[index, term]| to_log_id(index, term)),
+        saved_commit: load_log_id(COMMIT_KEY, effects),
         log: (start_state.snapshot.last_index + 1..).zip(start_state.log).map(to_log_entry).collect(),
         last_purged: snapshot.applied.log_id,
         applied: snapshot.applied.clone(),
@@ -116,6 +121,18 @@ fn recover_state(
         last_request_id: effects.clock(),
         ..IoState::default()
     }
+}
+
+fn load_log_id(key: &str, effects: &Effects<'_, Server>) -> Option<LogId<u64>> {
+    let [index, term] = to_words(effects.stored_values().find(|(name, _)| *name == key)?.1);
+    Some(to_log_id(index, term))
+}
+
+fn save_log_id(key: &str, log_id: LogId<u64>, effects: &mut Effects<'_, Server>) {
+    let words = [log_id.index + 1, to_sim_term(&log_id.leader_id)];
+    effects.set_value(key, Some(words.map(u64::to_le_bytes).as_flattened()));
+    effects.write(None, None);
+    effects.sync();
 }
 
 /// An openraft node with its async executor, and its simulated disk and network.
@@ -356,12 +373,10 @@ impl Server {
             }
             // A leader resumes its term after a restart, so openraft needs this to serve reads from a volatile state machine.
             IoRequest::SaveCommit(log_id) if self.options.has_read_index => {
-                let words = [log_id.index + 1, to_sim_term(&log_id.leader_id)];
-                effects.set_value(COMMIT_KEY, Some(words.map(u64::to_le_bytes).as_flattened()));
-                effects.write(None, None);
-                effects.sync();
+                save_log_id(COMMIT_KEY, log_id, effects);
             }
             IoRequest::SaveCommit(_) => {}
+            IoRequest::SavePurge(log_id) => save_log_id(PURGE_KEY, log_id, effects),
             IoRequest::SaveLog(first_index, entries) => {
                 let entries: Vec<Entry> = entries.iter().map(to_sim_entry).collect();
                 effects.write(None, Some((first_index, &entries)));

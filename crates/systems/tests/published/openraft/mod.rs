@@ -65,6 +65,35 @@ fn follower_installs_a_snapshot_with_a_missing_chunk() {
     });
 }
 
+/// The first runtime ends, as in a crash, while the state machine stores the snapshot.
+#[test]
+fn follower_purges_its_log_before_the_snapshot_is_stored() {
+    use openraft::{Entry, EntryPayload, Snapshot};
+    let mut store = Store::default();
+    store.install_time = Duration::from_secs(1);
+    let start = || Raft::new(2, Config::default().into(), Link::default(), store.clone(), store.clone());
+    let vote = Vote::new_committed(1, 1);
+    let [covered, next] = [5, 6].map(|index| LogId::new(vote.leader_id, index));
+    run(async {
+        let raft = start().await.expect("it starts");
+        let meta = SnapshotMeta { last_log_id: Some(covered), ..SnapshotMeta::default() };
+        let snapshot = Snapshot { meta, snapshot: Box::new(Cursor::new(b"state".into())) };
+        let install = raft.install_full_snapshot(vote, snapshot);
+        tokio::time::timeout(store.install_time / 2, install).await.expect_err("it is not stored yet");
+    });
+    assert_eq!((store.purged.get(), store.snapshot.take()), (Some(covered), Vec::new()));
+    run(async {
+        let raft = start().await.expect("it starts");
+        let entries = vec![Entry { log_id: next, payload: EntryPayload::Blank }];
+        let request =
+            AppendEntriesRequest { vote, prev_log_id: Some(covered), entries, leader_commit: Some(next) };
+        // With debug assertions, the node has stopped already. Otherwise, it stops when it applies the purged entries.
+        _ = raft.append_entries(request).await;
+        tokio::time::sleep(store.install_time).await;
+        raft.is_initialized().await.expect_err("the node has stopped");
+    });
+}
+
 /// The follower has two configurations, so it takes the first for committed, but a restart has reset its commit index.
 #[test]
 #[cfg(debug_assertions)]

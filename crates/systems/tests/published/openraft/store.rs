@@ -8,6 +8,7 @@ use std::cell::{Cell, RefCell};
 use std::io::Cursor;
 use std::ops::RangeBounds;
 use std::rc::Rc;
+use std::time::Duration;
 
 type StorageResult<T> = Result<T, StorageError<u64>>;
 
@@ -15,7 +16,10 @@ type StorageResult<T> = Result<T, StorageError<u64>>;
 pub(super) struct Store {
     log: Rc<RefCell<Vec<Entry<Types>>>>,
     vote: Rc<Cell<Option<Vote<u64>>>>,
+    pub(super) purged: Rc<Cell<Option<LogId<u64>>>>,
     pub(super) snapshot: Rc<RefCell<Vec<u8>>>,
+    /// How long it takes to store a received snapshot.
+    pub(super) install_time: Duration,
 }
 
 impl RaftLogReader<Types> for Store {
@@ -32,8 +36,8 @@ impl RaftLogStorage<Types> for Store {
 
     async fn get_log_state(&mut self) -> StorageResult<LogState<Types>> {
         Ok(LogState {
-            last_purged_log_id: None,
-            last_log_id: self.log.borrow().last().map(|entry| entry.log_id),
+            last_purged_log_id: self.purged.get(),
+            last_log_id: self.log.borrow().last().map(|entry| entry.log_id).or(self.purged.get()),
         })
     }
 
@@ -67,6 +71,7 @@ impl RaftLogStorage<Types> for Store {
 
     async fn purge(&mut self, last: LogId<u64>) -> StorageResult<()> {
         self.log.borrow_mut().retain(|entry| entry.log_id.index > last.index);
+        self.purged.set(Some(last));
         Ok(())
     }
 }
@@ -97,6 +102,7 @@ impl RaftStateMachine<Types> for Store {
         _: &SnapshotMeta<u64, EmptyNode>,
         file: Box<Cursor<Vec<u8>>>,
     ) -> StorageResult<()> {
+        tokio::time::sleep(self.install_time).await;
         self.snapshot.replace(file.into_inner());
         Ok(())
     }
@@ -108,6 +114,6 @@ impl RaftStateMachine<Types> for Store {
 
 impl RaftSnapshotBuilder<Types> for Store {
     async fn build_snapshot(&mut self) -> StorageResult<Snapshot<Types>> {
-        unreachable!("the log is too short for a snapshot")
+        Ok(Snapshot { meta: SnapshotMeta::default(), snapshot: Box::default() })
     }
 }
