@@ -153,6 +153,7 @@ pub const THIRD_PARTY: &[SystemEntry] = &[
         supports: &[
             "entries_per_append (1 to 65536) and read_index (0 or 1)",
             "snapshot_every (committed entries, 0 for never) and snapshot_pieces (1 to 1000)",
+            "recover_wiped (1 requires the leader to resend the log to a follower that lost it)",
             "membership changes (set members to the initial number of voters)",
         ],
         runner: runner!(openraft::ConfiguredOpenraft),

@@ -8,7 +8,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[4]
 # The adapter's file, its system, and the keys of its dependency.
 ADAPTERS = {
-    "openraft": ("openraft/mod.rs", "ConfiguredOpenraft", 'features = ["singlethreaded", "storage-v2"]'),
+    "openraft": ("openraft/mod.rs", "ConfiguredOpenraft", 'features = ["loosen-follower-log-revert", "singlethreaded", "storage-v2"]'),
     "noraft": ("noraft/mod.rs", "Noraft", "features = []"),
     "omnipaxos": ("omnipaxos.rs", "Omnipaxos", "default-features = false"),
     "raftbare": ("raftbare.rs", "Raftbare", "features = []"),

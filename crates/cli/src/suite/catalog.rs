@@ -56,6 +56,7 @@ pub(super) enum FeatureRequirement {
 }
 
 pub(super) const NEEDS_MEMBERSHIP_CHANGES: FeatureRequirement = FeatureRequirement::AllOptions(&["members"]);
+const NEEDS_LOG_RECOVERY: FeatureRequirement = FeatureRequirement::AllOptions(&["recover_wiped"]);
 const NEEDS_ANY_OPTIONAL_FEATURE: FeatureRequirement =
     FeatureRequirement::AnyOption(&["pre_vote", "check_quorum", "read_index", "lease_reads"]);
 
@@ -141,6 +142,12 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
     SuiteScenario::with_text("changes-and-transfers", include_str!("changes-and-transfers.json"))
         .for_programs(1_000, 25)
         .requiring(NEEDS_MEMBERSHIP_CHANGES),
+    SuiteScenario::with_text("lost-log", include_str!("lost-log.json"))
+        .keeping_expectations()
+        .requiring(NEEDS_LOG_RECOVERY),
+    SuiteScenario::with_text("lost-log-busy", include_str!("lost-log-busy.json"))
+        .taking_steps(1_500)
+        .requiring(NEEDS_LOG_RECOVERY),
     scripted_scenario("election/first-leader", 1_200),
     scripted_scenario("election/split-vote", 950).forcing_timeout(),
     scripted_scenario("election/stale-log", 240).forcing_timeout(),

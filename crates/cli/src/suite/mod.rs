@@ -101,6 +101,24 @@ mod tests {
     }
 
     #[test]
+    #[expect(clippy::disallowed_methods, reason = "it compares verdicts")]
+    fn only_a_system_that_promises_to_repair_a_lost_log_gets_that_fault() {
+        let noraft = SYSTEMS.iter().find(|system| system.name == "noraft").unwrap();
+        let mut runner = (SYSTEMS[0].runner)();
+        for name in ["suite/lost-log", "suite/lost-log-busy"] {
+            assert!(adapted_text(name, noraft, true).unwrap().unwrap_err().contains("`recover_wiped`"));
+            let scenario = Scenario::parse(name, &default_text(name).unwrap()).unwrap();
+            for seed in 1..=10 {
+                let verdict = runner.run(scenario.plan(seed), &Settings::default()).unwrap();
+                assert_eq!(verdict.outcome(), Outcome::Held, "{name}, seed {seed}");
+            }
+        }
+        let mut plan = Scenario::parse("lost-log", &default_text("suite/lost-log").unwrap()).unwrap().plan(1);
+        plan.system.options.remove("recover_wiped");
+        assert!(runner.run(plan, &Settings::default()).unwrap().unmet().next().is_some());
+    }
+
+    #[test]
     fn stretching_reaches_every_time_in_the_schedule_of_a_baseline_scenario() {
         fn durations(json: &Value) -> Vec<String> {
             let text = json.to_string();

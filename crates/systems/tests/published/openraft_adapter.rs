@@ -27,6 +27,18 @@ fn snapshots_membership_changes_and_reads_pass_deterministically() {
     }
 }
 
+/// Without `loosen-follower-log-revert`, the leader fails an assertion.
+#[test]
+fn leader_repairs_a_wiped_follower() {
+    let text = r#"{ "version": 1, "name": "wiped", "nodes": 3, "run_for": "2s", "beyond_raft": true,
+        "system": { "openraft": { "recover_wiped": 1 } },
+        "timeline": [{ "at": "1s", "do": { "wipe": { "node": "follower" } }, "for": "10ms" }],
+        "expect": [{ "before_recovery": "logs equal" }] }"#;
+    let plan = Scenario::parse("wiped.json", text).unwrap().plan(1);
+    let verdict = runner_for("openraft").run(plan, &Settings::default()).unwrap();
+    assert_eq!((verdict.failures().next(), verdict.unmet().next()), (None, None));
+}
+
 /// n1 wins alone, before any reply has shown a vote. It resumes that term after the others have elected a leader.
 #[test]
 fn leader_that_resumes_its_term_needs_no_votes_of_later_members() {

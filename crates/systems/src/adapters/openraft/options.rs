@@ -37,11 +37,13 @@ impl System for ConfiguredOpenraft {
                 "snapshot_every" => system.snapshot_every = value.min(u32::MAX.into()),
                 "snapshot_pieces" => system.snapshot_pieces = within(1, 1000)?,
                 "read_index" => system.has_read_index = within(0, 1)? == 1,
+                // `loosen-follower-log-revert` is a Cargo feature, so it is always on. The option holds the leader to it.
+                "recover_wiped" => _ = within(0, 1)?,
                 MEMBERS_OPTION => system.initial_voter_count = u8::try_from(value).unwrap_or(u8::MAX),
                 _ => {
                     return Err(Unsupported(format!(
                         "openraft has no option `{name}`; valid options: entries_per_append, snapshot_every, \
-                         snapshot_pieces, read_index and members"
+                         snapshot_pieces, read_index, recover_wiped and members"
                     )));
                 }
             }
