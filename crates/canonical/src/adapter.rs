@@ -84,6 +84,10 @@ impl System for CanonicalRaft {
         }
     }
 
+    fn untested() -> Vec<&'static str> {
+        vec!["running on after a disk error", "separate files for the vote, snapshots and entries"]
+    }
+
     fn start(&self, state: StartState<'_>, effects: &mut Effects<'_, Node>) -> Node {
         let StartState {
             heartbeat,

@@ -91,6 +91,12 @@ def test_prepared_disks_are_left_out() -> None:
     assert "prepared logs" in whitewater("test -k aged -k first-leader --budget 20000", "no_preloading")
 
 
+def test_omissions_of_an_adapter_are_named() -> None:
+    command = "test -k first-leader --budget 20000"
+    assert "not tested: late applying, small windows" in whitewater(command, "untested")
+    assert "the adapter leaves these out" not in whitewater(command, "no_preloading")
+
+
 if TRAITS:
     play(
         Unfinished,
@@ -98,6 +104,7 @@ if TRAITS:
         no_persistence="no_persistence" in TRAITS,
         no_preloading="no_preloading" in TRAITS,
         min_nodes=3 if "min_nodes" in TRAITS else 1,
+        untested=["late applying", "small\nwindows"] if "untested" in TRAITS else [],
     )
 else:
     for test in [value for name, value in globals().items() if name.startswith("test_")]:

@@ -57,6 +57,8 @@ type Config struct {
 	KitLimits []string
 	// DrawnOptions are those of Program.Options that the nodes draw from Start.Luck unless they are set.
 	DrawnOptions []string
+	// Untested lists what the library's contract allows and the adapter never does.
+	Untested []string
 
 	_ struct{}
 }
@@ -115,6 +117,7 @@ func (c *Config) declare(hello *line) {
 	}
 	hello.texts("kit_limits", c.KitLimits)
 	hello.texts("drawn_options", c.DrawnOptions)
+	hello.texts("untested", c.Untested)
 	if c.Stacks {
 		hello.truth("stacks", true)
 	}

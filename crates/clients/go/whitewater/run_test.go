@@ -285,6 +285,12 @@ func TestMembersThatChangeInPlaceAreShown(t *testing.T) {
 	expect(t, s.step(func(*Effects) { s.node.state.Members = &Members{Voters: []int{2}} }), `{}`)
 }
 
+func TestHelloListsWhatIsUntested(t *testing.T) {
+	s := newSession(Config{Untested: []string{"late applying", "small windows"}})
+	_, got, _ := strings.Cut(s.send(`{"hello":{"protocol":1}}`), `"leases":false,`)
+	expect(t, got, `"untested":["late applying","small windows"]}`)
+}
+
 func TestHelloDeclaresAdapterFeatures(t *testing.T) {
 	s := newSession(Config{MessageReferences: true, ChangeSteps: true, UnsupportedChanges: []Change{Demote, ReuseID}, TimeScale: 20})
 	_, got, _ := strings.Cut(s.send(`{"hello":{"protocol":1}}`), `"leases":false,`)

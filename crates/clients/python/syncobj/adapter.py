@@ -181,4 +181,11 @@ if __name__ == "__main__":
         election_timer="own",
         index_offset=INDEX_OFFSET,
         skips_no_ops=True,
+        untested=[
+            "power failures",
+            "a kill during a journal update",
+            "read-only nodes",
+            "forked dumps",
+            "disconnect notifications",
+        ],
     )

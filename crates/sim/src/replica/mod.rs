@@ -105,6 +105,12 @@ pub trait System: Sized {
         &[]
     }
 
+    /// What the library's contract allows and this adapter never does, such as `"late applying"`. A pass of
+    /// `whitewater test` lists these as not tested.
+    fn untested() -> Vec<&'static str> {
+        Vec::new()
+    }
+
     /// Returns true if node IDs affect nothing but the order of sends. This enables symmetry reduction in
     /// `explore`. Return false if the algorithm breaks ties by ID.
     fn treats_nodes_alike(&self) -> bool {

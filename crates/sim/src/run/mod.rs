@@ -209,6 +209,11 @@ pub trait Runner {
         false
     }
 
+    /// See [`System::untested`].
+    fn untested(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
+
     /// See [`System::limitations`].
     fn limitations(&self) -> &'static [Limitation] {
         &[]
@@ -372,6 +377,10 @@ impl<S: System> Runner for Simulation<S> {
 
     fn limitations(&self) -> &'static [Limitation] {
         S::limitations()
+    }
+
+    fn untested(&self) -> Vec<&'static str> {
+        S::untested()
     }
 
     fn waiver_reason(&self, property: Property) -> Option<&'static str> {

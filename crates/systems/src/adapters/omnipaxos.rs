@@ -50,6 +50,16 @@ impl System for Omnipaxos {
         &[Property::CommittedByTheRule]
     }
 
+    fn untested() -> Vec<&'static str> {
+        vec![
+            "batched entries",
+            "several events per batch of messages",
+            "trimming",
+            "reconfiguration",
+            "priorities",
+        ]
+    }
+
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
         let nodes = (0..start_state.voters).map(|node| to_paxos_id(NodeId(node))).collect();
         let cluster_config = ClusterConfig { configuration_id: 1, nodes, flexible_quorum: None };

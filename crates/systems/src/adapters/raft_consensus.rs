@@ -40,6 +40,10 @@ impl System for RaftConsensus {
         }
     }
 
+    fn untested() -> Vec<&'static str> {
+        vec!["errors of the log", "`peer_connected`"]
+    }
+
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
         let state = IoState {
             hard_state: start_state.hard_state,

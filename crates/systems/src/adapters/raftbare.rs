@@ -35,6 +35,10 @@ impl System for Raftbare {
         }
     }
 
+    fn untested() -> Vec<&'static str> {
+        vec!["several events per batch of actions", "`handle_snapshot_installed`", "`propose_config`"]
+    }
+
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
         let mut config = ClusterConfig::new();
         config.voters.extend((0..start_state.voters).map(|node| to_raft_id(NodeId(node))));

@@ -42,6 +42,10 @@ impl System for Raftlog {
         }
     }
 
+    fn untested() -> Vec<&'static str> {
+        vec!["I/O that completes later", "`install_snapshot`", "`propose_config`"]
+    }
+
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
         let io_state = Rc::new(RefCell::new(IoState {
             hard_state: start_state.hard_state,

@@ -71,7 +71,8 @@ pub const PYTHON: &[(&str, &str)] = whitewater_clients::internal::PYTHON;
 ///
 /// If the program cannot be started or its `hello` response is invalid.
 pub fn register(command_line: &str, start_process: Starter) -> Result<SystemEntry, String> {
-    let (_, hello) = ProcessConnection::connect(&start_process)?;
+    let (_, mut hello) = ProcessConnection::connect(&start_process)?;
+    hello.untested = hello.untested.iter().map(|omission| errors::sanitize_line(omission)).collect();
     let (waived_properties, quorum_sizes) =
         (declarations::waived_properties(&hello)?, declarations::declared_quorum_sizes(&hello)?);
     let unsupported_changes = declarations::unsupported_changes(&hello)?;
@@ -220,6 +221,11 @@ impl System for ExternalProgram {
 
     fn limitations() -> &'static [Limitation] {
         REGISTERED_PROGRAM.get().map_or(&[], |program| &program.limitations)
+    }
+
+    fn untested() -> Vec<&'static str> {
+        let omissions = REGISTERED_PROGRAM.get().into_iter().flat_map(|program| &program.hello.untested);
+        omissions.map(String::as_str).collect()
     }
 
     fn waiver_reason(property: Property) -> Option<&'static str> {

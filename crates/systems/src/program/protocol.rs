@@ -308,6 +308,9 @@ pub(super) struct Hello {
     /// The options that the nodes draw from `luck` unless a scenario sets them. A pass does not list them as untested.
     #[serde(default)]
     pub(super) drawn_options: Vec<String>,
+    /// What the library's contract allows and the adapter never does. A pass lists them.
+    #[serde(default)]
+    pub(super) untested: Vec<String>,
 }
 
 /// The response to `stacks`: a line for each place, the most suspicious first.

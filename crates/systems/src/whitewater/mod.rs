@@ -170,6 +170,10 @@ impl System for Whitewater {
         }
     }
 
+    fn untested() -> Vec<&'static str> {
+        vec!["a durable state machine"]
+    }
+
     fn abilities(&self) -> &'static [Ability] {
         self.options.abilities()
     }

@@ -68,6 +68,10 @@ pub(super) fn record_untested_features(
             suite.add_coverage_gap(feature, remedy);
         }
     }
+    let omissions = (system.runner)().untested();
+    if !omissions.is_empty() {
+        suite.add_coverage_gap(omissions.join(", "), "the adapter leaves these out");
+    }
     if probe.rejects_forced_timeouts() {
         suite.add_coverage_gap(
             "forced election timeouts",

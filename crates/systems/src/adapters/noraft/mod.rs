@@ -59,6 +59,10 @@ impl System for Noraft {
         Ok(system)
     }
 
+    fn untested() -> Vec<&'static str> {
+        vec!["several events per batch of actions", "sending before the sync", "split AppendEntries"]
+    }
+
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
         let mut config = ClusterConfig::new();
         let voter_count =

@@ -73,6 +73,17 @@ impl System for ConfiguredOpenraft {
         }
     }
 
+    fn untested() -> Vec<&'static str> {
+        vec![
+            "events during a write",
+            "late applying",
+            "a durable state machine",
+            "entries kept behind a snapshot",
+            "calls that fail before their timeout",
+            "partly accepted batches",
+        ]
+    }
+
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
         Server::start(*self, &start_state, effects)
     }

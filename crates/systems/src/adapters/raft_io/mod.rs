@@ -67,6 +67,10 @@ impl System for RaftIo {
         }
     }
 
+    fn untested() -> Vec<&'static str> {
+        vec!["errors of the log", "late applying"]
+    }
+
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
         let has_dynamic_membership = self.initial_voter_count > 0;
         let voter_count = if has_dynamic_membership { self.initial_voter_count } else { start_state.voters };

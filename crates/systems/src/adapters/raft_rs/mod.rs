@@ -168,6 +168,19 @@ impl System for RaftRs {
         }
     }
 
+    fn untested() -> Vec<&'static str> {
+        vec![
+            "several events per Ready",
+            "asynchronous writes and fetches",
+            "late applying",
+            "small windows",
+            "lease reads",
+            "priorities",
+            "requested snapshots",
+            "reports of unreachable peers and of delivered snapshots",
+        ]
+    }
+
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
         let tick_interval = (start_state.heartbeat / TICKS_PER_HEARTBEAT).max(1);
         let config = Config {

@@ -141,6 +141,10 @@ impl System for ServiceApiSystem {
         if name == "check_quorum" { Some(1) } else { self.options.effective_value(name) }
     }
 
+    fn untested() -> Vec<&'static str> {
+        vec!["several messages per poll"]
+    }
+
     fn abilities(&self) -> &[Ability] {
         &self.abilities
     }
