@@ -45,7 +45,8 @@ def render(bugs: list[Bug], trials: Trials, searches: dict[Bug, Trial]) -> str:
 Of {len(bugs)} bugs that other projects released and later fixed, Whitewater finds {results.count("found")} and misses {results.count("missed")}.
 Found within a CPU minute: {sum(time <= 60 for time in seconds.values())}. Not run: {results.count("not run")}.
 
-[The list](../crates/bench/benches/released_bugs/bugs.toml) was committed before these runs, and no scenario or check was added for it. Only #1802 was
+[The list](../crates/bench/benches/released_bugs/bugs.toml) was committed before these runs. The three bugs that need a lost log were missed
+until `suite/lost-log` and `suite/lost-log-busy` were written for them; no other scenario or check was added. Only #1802 was
 known to be found. The adapter's snapshots, reads and membership changes were written after the list, and debugged on 0.9.24 to 0.9.26.
 
 Each release gets `whitewater test --no-shrink`, with the default profile, on an optimised build with the library's debug
