@@ -462,7 +462,7 @@ fn standing_delay_excuses_only_a_stall_that_ends_with_it() {
 
 #[test]
 fn run_that_breaks_an_invariant_gets_its_control_too() {
-    let fields = standing(&[r#"{ "duplicate": { "kind": "request_vote" } }"#]);
+    let fields = standing(&[r#"{ "duplicate": { "kind": "request_vote", "takes": "9ms" } }"#]);
     let text =
         Folder::new("invariant", &fields).expect(1, "run a.json --seeds 5 --bug heartbeats-too-slow", &[]);
     assert!(!text.contains("NEVER CHECKED"), "{text}");

@@ -14,7 +14,7 @@ use whitewater_scenario::text::{format_duration, nodes_in_mask};
 /// An election and a commit each need a round trip, and both must fit into one timeout.
 const ROUND_TRIPS_PER_TIMEOUT: Nanos = 2;
 
-/// With good timing, this many messages or fsyncs in a row fit into the shortest timeout.
+/// With good timing, this many messages or fsyncs in a row fit into the shortest timeout, and into the range of timeouts.
 const GOOD_LATENCIES_PER_TIMEOUT: Nanos = 20;
 
 /// Returns false for most plans, which need no control run whatever happens.
@@ -36,7 +36,7 @@ pub(crate) fn may_need_control(plan: &Plan) -> bool {
 /// The longest latency and fsync of a control run.
 pub(super) fn good_latency(view: &ClusterView<'_>) -> Nanos {
     let timeout = view.nodes().map(|node| shortest_timeout(view, node)).min().unwrap_or(0);
-    (timeout / GOOD_LATENCIES_PER_TIMEOUT).min(random_range(view.plan).unwrap_or(Nanos::MAX))
+    timeout.min(random_range(view.plan).unwrap_or(Nanos::MAX)) / GOOD_LATENCIES_PER_TIMEOUT
 }
 
 /// The width of the range of election timeouts. `None` for a fixed timeout, which no latency makes good (§5.2).
