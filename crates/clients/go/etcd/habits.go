@@ -22,6 +22,8 @@ type habits struct {
 	slowApply time.Duration
 	// trailingEntries stay in the library's storage after a snapshot.
 	trailingEntries uint64
+	// delaysSnapshots makes the storage answer, at times, that its snapshot is not ready.
+	delaysSnapshots bool
 
 	// The limits in raft.Config. inflightBytes and uncommittedBytes are 0 for none.
 	bytesPerAppend, bytesPerApply, inflightBytes, uncommittedBytes uint64
@@ -37,7 +39,7 @@ type habits struct {
 var habitOptions = []string{
 	"plain", "async_writes", "background_sync", "send_first", "apply_first", "advance_first", "slow_apply",
 	"trailing_entries", "entries_per_append", "entries_per_apply", "max_in_flight", "inflight_bytes", "uncommitted_bytes",
-	"auto_leave", "forward", "report_unreachable", "report_snapshots", "forget_leader",
+	"auto_leave", "forward", "report_unreachable", "report_snapshots", "forget_leader", "delay_snapshots",
 }
 
 const (
@@ -82,6 +84,7 @@ func drawHabits(start *whitewater.Start, entrySize uint64, checksQuorum bool, gu
 		reportsUnreachable: draw("report_unreachable", 0, 1) == 1,
 		reportsSnapshots:   draw("report_snapshots", 0, 1) == 1,
 		forgetsLeader:      draw("forget_leader", 0, 1) == 1,
+		delaysSnapshots:    draw("delay_snapshots", 0, 0, 1) == 1,
 	}
 	// With CheckQuorum, ForgetLeader exists to break `stays_with_leader`, which would then need a waiver.
 	if checksQuorum {
