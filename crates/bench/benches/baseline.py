@@ -2,7 +2,7 @@
 
 Usage: baseline.py path/to/whitewater
 
-The command needs the features `raft-rs` and `openraft`. The Go adapters need Go 1.25 or later, and Debian's package of etcd.
+The command needs the features `raft-rs` and `openraft`. The Go adapters need Go 1.26 or later.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ def build_systems(whitewater: Path, folder: Path) -> dict[str, list[str]]:
     return {
         "node": ["--system=whitewater"],
         "service API": ["--system=whitewater-service"],
-        "etcd's raft 3.4.23": ["--program=./etcd-raft"],
+        "etcd's raft 3.7.0": ["--program=./etcd-raft", "--set=system.program.plain=1"],
         "hashicorp/raft 1.7.3": ["--program=hashicorp/raft-sim"],
         **{f"{name} {versions[name]}": [f"--system={name}"] for name in ("raft-rs", "openraft")},
     }
