@@ -61,7 +61,7 @@ lint: lint-javascript ## clippy on all code, feature-gated adapters included, an
 	$(STEP) 'format of the madsim cluster' cargo fmt --manifest-path crates/bench/madsim/Cargo.toml --check
 	$(STEP) 'clippy on the madsim cluster' env RUSTFLAGS='--cfg madsim' cargo clippy $(MADSIM) -- -D warnings
 	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/run .ci/step .ci/summary .ci/train .ci/wheel .ci/runners .ci/api/rustdoc-json \
-		.ci/api/no-default-features crates/playground/build $(addprefix crates/clients/,*/machine/test */store/test java/test go/lab/test go/netrpc/test go/machine/starter/build.sh)
+		.ci/api/no-default-features crates/playground/build $(addprefix crates/clients/,*/machine/test */store/test java/test go/etcd/test go/etcd/build go/hashicorp/test go/lab/test go/netrpc/test go/machine/starter/build.sh)
 doc: ## build the API documentation
 	RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps
 baseline: ## record the measures of the node that `make test` compares with

@@ -32,7 +32,7 @@ func TestLibraries(t *testing.T) {
 	}{
 		{ordered, `[1,2,3,4,5,6] <nil>`},
 		{radix, `{"a":1,"ab":0,"b":2} <nil>`},
-		{message, `{"unknownFields":"","Seconds":3,"Nanos":0} <nil>`},
+		{message, `{"Seconds":3,"Nanos":0,"unknownFields":""} <nil>`},
 		{struct {
 			raft   *raft.Raft
 			logger hclog.Logger
