@@ -169,6 +169,16 @@ class LeaderAloneCommits(Raft):
         self.commit(self.last_index())
 
 
+class TruncatesOnRequest(Raft):
+    """Looks like a node that dropped an entry as a follower, and saves that only with its next write."""
+
+    def request(self, command: str, read_only: bool) -> None:
+        if self.role == "leader" and self.term > 1:
+            self.write(first=1, entries=[])
+        else:
+            super().request(command, read_only)
+
+
 class OwnPreVote(Raft):
     """Announces its elections with a pre-vote request, which wrongly resets the receiver's election timer."""
 
@@ -266,6 +276,7 @@ def check_recovery() -> None:
     check("SendsOneEntryPerHeartbeat", "run backlog.json --set settle_within=1ms", 3, "raise settle_within")
     output = check("WaitsBeforeElections", "run restarted.json", 3, "breaks §5.2", "if it waits by design")
     assert output.count("settle_within") == 1
+    check("TruncatesOnRequest", "run busy.json", 1, "from its own log while leader", "`ShowLog`")
     check("WaitsBeforeElections", "run restarted.json", 0, project='settle_within = "2m"')
 
 

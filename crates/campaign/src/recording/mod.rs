@@ -42,7 +42,7 @@ use whitewater_check::membership::QuorumSizes;
 use whitewater_check::property::Property;
 use whitewater_check::statement::Evidence;
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
-use whitewater_scenario::plan::{CrashMode, Plan};
+use whitewater_scenario::plan::{CrashMode, EXTERNAL_SYSTEM, Plan};
 use whitewater_sim::contents::RecordContent;
 use whitewater_sim::internal::StandardOption;
 use whitewater_sim::internal::{CapacitySample, ExpectationKind, Periods};
@@ -105,6 +105,8 @@ pub struct Recording {
     pub(crate) wipe_recovery_node_mask: u64,
     /// Descriptions of the kit's choices that the plan names.
     pub(crate) kit_choices: Vec<String>,
+    /// Whether the system is an external program.
+    pub(crate) is_of_program: bool,
     /// The election and commit quorum sizes that the system under test declares.
     pub(crate) quorum_sizes: QuorumSizes,
     /// For each node, the faults still active at the end of the run.
@@ -250,6 +252,7 @@ fn run_and_record(
         .filter(|node| StandardOption::RecoverWiped.is_on(&plan.system, *node))
         .fold(0, |node_mask, node| node_mask | node.bit());
     let kit_choices = describe_named_choices(&plan);
+    let is_of_program = plan.system.name == EXTERNAL_SYSTEM;
     let recorder = Rc::new(RefCell::new(Recorder::new(plan.nodes, &detail_level, footprint)));
     let observer = RecordingObserver { recorder: Rc::clone(&recorder), last_step, detail_level };
     let settings = Settings { keep: TraceRetention::All, ..*settings };
@@ -271,6 +274,7 @@ fn run_and_record(
             crash_keeps_write_order,
             wipe_recovery_node_mask,
             kit_choices,
+            is_of_program,
             ..recording
         },
     ))

@@ -234,6 +234,7 @@ impl Recorder {
             crash_keeps_write_order: true,
             wipe_recovery_node_mask: 0,
             kit_choices: Vec::new(),
+            is_of_program: false,
             final_faults: self.final_faults,
             checker_violations: self.checker_violations,
             bug_affected_steps: self.bug_affected_steps,

@@ -9,7 +9,6 @@ use crate::why::priority::Priority;
 use crate::why::replication::append_entries::ReceivedAppend;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Entry, Index, NodeId};
-use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 use whitewater_sim::trace::{DiskState, RecordKind};
 
 impl Explainer<'_> {
@@ -180,7 +179,7 @@ impl Explainer<'_> {
         let role_clause = if state.role == Role::Leader { " while leader" } else { "" };
         // A follower may drop a conflicting entry in memory, and save that only with its next write.
         let may_be_late_write =
-            self.verdict.system == EXTERNAL_SYSTEM && state.role == Role::Leader && entry.term < state.term;
+            self.recording.is_of_program && state.role == Role::Leader && entry.term < state.term;
         let remedy = if may_be_late_write {
             " (only its writes are visible, unless it reports its log in memory; if it had dropped that entry as a \
              follower, report `log`, in Go with `ShowLog`)"
