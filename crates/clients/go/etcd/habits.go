@@ -56,7 +56,7 @@ const (
 func drawHabits(start *whitewater.Start, entrySize uint64, checksQuorum bool, guards guards) habits {
 	random := rand.New(rand.NewPCG(start.Luck, 0))
 	// Capacity is judged for an application that is configured for it.
-	isPlain := start.Option("plain", 0) == 1 || entrySize > 0
+	isPlain := start.Option("plain", 0) != 0 || entrySize > 0
 	draw := func(option string, values ...uint64) uint64 {
 		// An option that is set uses up its draw too, so that it changes no other habit.
 		value := values[random.IntN(len(values))]
@@ -67,11 +67,11 @@ func drawHabits(start *whitewater.Start, entrySize uint64, checksQuorum bool, gu
 	}
 	// The suite draws entries_per_append and max_in_flight itself, where the load leaves room for that.
 	h := habits{
-		asyncWrites:        draw("async_writes", 0, 0, 1) == 1,
-		syncsInBackground:  draw("background_sync", 0, 1) == 1,
-		sendsFirst:         draw("send_first", 1, 1, 0) == 1,
-		appliesFirst:       draw("apply_first", 0, 1) == 1,
-		advancesFirst:      draw("advance_first", 0, 1) == 1,
+		asyncWrites:        draw("async_writes", 0, 0, 1) != 0,
+		syncsInBackground:  draw("background_sync", 0, 1) != 0,
+		sendsFirst:         draw("send_first", 1, 1, 0) != 0,
+		appliesFirst:       draw("apply_first", 0, 1) != 0,
+		advancesFirst:      draw("advance_first", 0, 1) != 0,
 		slowApply:          time.Duration(draw("slow_apply", 0, 0, 40, 400)) * time.Millisecond,
 		trailingEntries:    draw("trailing_entries", 0, 0, 2, 20),
 		bytesPerAppend:     start.Option("entries_per_append", entriesPerAppend) * encodedEntryBytes,
@@ -79,16 +79,16 @@ func drawHabits(start *whitewater.Start, entrySize uint64, checksQuorum bool, gu
 		inflightMessages:   int(start.Option("max_in_flight", 0)),
 		inflightBytes:      draw("inflight_bytes", 0, 0, 16, 200),
 		uncommittedBytes:   draw("uncommitted_bytes", 0, 0, 200),
-		autoLeave:          draw("auto_leave", 0, 1) == 1,
-		forwards:           draw("forward", 0, 1) == 1,
-		reportsUnreachable: draw("report_unreachable", 0, 1) == 1,
-		reportsSnapshots:   draw("report_snapshots", 0, 1) == 1,
-		forgetsLeader:      draw("forget_leader", 0, 1) == 1,
-		delaysSnapshots:    draw("delay_snapshots", 0, 0, 1) == 1,
+		autoLeave:          draw("auto_leave", 0, 1) != 0,
+		forwards:           draw("forward", 0, 1) != 0,
+		reportsUnreachable: draw("report_unreachable", 0, 1) != 0,
+		reportsSnapshots:   draw("report_snapshots", 0, 1) != 0,
+		forgetsLeader:      draw("forget_leader", 0, 1) != 0,
+		delaysSnapshots:    draw("delay_snapshots", 0, 0, 1) != 0,
 	}
 	// With CheckQuorum, ForgetLeader exists to break `stays_with_leader`, which would then need a waiver.
 	if checksQuorum {
-		h.forgetsLeader = start.Option("forget_leader", 0) == 1
+		h.forgetsLeader = start.Option("forget_leader", 0) != 0
 	}
 	if entrySize > 0 && start.Option("entries_per_append", 0) == 0 {
 		h.bytesPerAppend = simulatedBytesPerAppend / entrySize * encodedEntryBytes

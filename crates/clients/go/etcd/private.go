@@ -1,7 +1,7 @@
 package main
 
 import (
-	"fmt"
+	"log"
 	"reflect"
 	"unsafe"
 
@@ -29,17 +29,26 @@ type privateFields struct {
 	isSnapshotHanded *bool
 }
 
+// checkPrivateFields stops the program before any run if the library lacks a field, which is no failure of the library.
+func checkPrivateFields() {
+	raw, err := raft.NewRawNode(&raft.Config{
+		ID: 1, ElectionTick: 2, HeartbeatTick: 1, Storage: raft.NewMemoryStorage(), MaxInflightMsgs: 1,
+	})
+	must(err)
+	findPrivateFields(raw)
+}
+
 func findPrivateFields(raw *raft.RawNode) privateFields {
 	state := field(reflect.ValueOf(raw), "raft")
-	log := field(state, "raftLog")
-	unstable := field(log, "unstable")
+	raftLog := field(state, "raftLog")
+	unstable := field(raftLog, "unstable")
 	return privateFields{
 		role:             address[raft.StateType](state, "state"),
 		term:             address[uint64](state, "Term"),
 		leader:           address[uint64](state, "lead"),
 		transferee:       address[uint64](state, "leadTransferee"),
-		committed:        address[uint64](log, "committed"),
-		applied:          address[uint64](log, "applied"),
+		committed:        address[uint64](raftLog, "committed"),
+		applied:          address[uint64](raftLog, "applied"),
 		progress:         address[tracker.ProgressMap](field(state, "trk"), "Progress"),
 		electionElapsed:  address[int](state, "electionElapsed"),
 		electionLimit:    address[int](state, "randomizedElectionTimeout"),
@@ -55,7 +64,7 @@ func findPrivateFields(raw *raft.RawNode) privateFields {
 func field(owner reflect.Value, name string) reflect.Value {
 	value := reflect.Indirect(owner).FieldByName(name)
 	if !value.IsValid() {
-		panic(fmt.Sprintf("AdapterError: %s has no field %s; correct its name in private.go", owner.Type(), name))
+		log.Fatalf("%s has no field %s; correct its name in private.go", owner.Type(), name)
 	}
 	return value
 }
@@ -63,7 +72,7 @@ func field(owner reflect.Value, name string) reflect.Value {
 func address[T any](owner reflect.Value, name string) *T {
 	value := field(owner, name)
 	if value.Type() != reflect.TypeFor[T]() {
-		panic(fmt.Sprintf("AdapterError: the field %s is a %s; correct its type in private.go", name, value.Type()))
+		log.Fatalf("the field %s is a %s; correct its type in private.go", name, value.Type())
 	}
 	return (*T)(unsafe.Pointer(value.UnsafeAddr()))
 }
