@@ -6,9 +6,10 @@ FIGURE_8 := scenarios/paper/figure-8.json --bug commits-older-term
 ##@ Reports
 zoo: ## detect and shrink every planted bug, and write the report
 	$(WHITEWATER) zoo --report-dir reports
-mutants: ## test every mechanical mutant of the C example, and write the report; needs Python and cc
+mutants: ## test mechanical mutants of the C example and of etcd's raft, and write the reports; needs Python, cc and Go
 	cargo build --release --package whitewater-cli
 	python3 crates/bench/benches/mutants $(TARGET)/release/whitewater --report reports/mutants.md
+	python3 crates/bench/benches/etcd_mutants $(TARGET)/release/whitewater --report reports/etcd-mutants.md
 released-bugs: ## test earlier releases of other libraries, and write the report; needs Python 3.11 and two CPU hours
 	python3 crates/bench/benches/released_bugs $(TARGET)/released-bugs --report reports/released-bugs.md
 samples: ## the sample pages and exports
