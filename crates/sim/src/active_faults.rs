@@ -100,6 +100,13 @@ impl ActiveFault {
         matches!(self.fault.kind, FaultKind::Filter(_))
     }
 
+    pub(crate) fn loses_messages(&self) -> bool {
+        matches!(
+            self.fault.kind,
+            FaultKind::Filter(Interference::Drop | Interference::Hold) | FaultKind::Straggle
+        )
+    }
+
     pub(crate) fn is_like(&self, condition: NodeFault) -> bool {
         matches!(self.fault.kind, FaultKind::Node(own) if discriminant(&own) == discriminant(&condition))
     }

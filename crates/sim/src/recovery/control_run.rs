@@ -4,7 +4,6 @@
 //! run is the same until the timeout. There it provides good timing, and repeats the stage. If the cluster still stalls and a
 //! message filter may be the reason, it ends the filters too.
 
-use crate::active_faults::ActiveFault;
 use crate::recovery::controls::{Controls, Relief};
 use crate::recovery::stage::RecoveryStage;
 use crate::recovery::stall_text::{FAILED_FILTER_CONTROL, FAILED_TIMING_CONTROL, is_same_stall};
@@ -52,10 +51,13 @@ impl Recovery {
             Some(saved) if fault.is_none() => is_same_stall(saved, &self.liveness_violation(view)),
             Some(_) | None => self.is_saved_stall(view),
         };
-        let relief = if timing.is_some() {
+        // No control run can bring back a quorum that partitions, crashes or disks have taken.
+        let relief = if fault.is_some() && !view.has_quorum_despite_partitions(view.healthy_nodes()) {
+            None
+        } else if timing.is_some() {
             Some(Relief::GoodTiming)
         } else {
-            view.faults.iter().any(ActiveFault::is_filter).then_some(Relief::NoFilters)
+            view.faults.iter().any(|it| it.is_filter() || it.loses_messages()).then_some(Relief::NoFilters)
         };
         // Bad timing lets the logs diverge. If a filter makes a node depose every leader, none may last to repair them.
         let aftermath = || {

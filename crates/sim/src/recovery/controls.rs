@@ -50,7 +50,7 @@ pub(crate) trait Controls {
 pub(crate) enum Relief {
     /// No `delay`, `drift` or `duplicate`, and no slow link or disk.
     GoodTiming,
-    /// No `drop` or `hold` either.
+    /// No `drop`, `hold` or `straggle` either.
     NoFilters,
 }
 

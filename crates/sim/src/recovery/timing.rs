@@ -22,7 +22,9 @@ pub(crate) fn may_need_control(plan: &Plan) -> bool {
     let is_filter_or_drift = |action: &Action| {
         matches!(
             action,
-            Action::Drift(..) | Action::Intercept(..) | Action::Traffic(TrafficAction::Intercept(..))
+            Action::Drift(..)
+                | Action::Intercept(..)
+                | Action::Traffic(TrafficAction::Intercept(..) | TrafficAction::Straggle(_))
         )
     };
     let links = plan.network.links.iter().map(|(_, _, link)| link).chain([&plan.network.all]);

@@ -132,10 +132,11 @@ impl<S: System> Controls for World<S> {
         };
         let drifting_nodes = self.faults.held(NodeFault::DRIFT);
         let ended = lifetime::end_where(self, |active| {
-            let loses_messages =
-                matches!(active.fault.kind, FaultKind::Filter(Interference::Drop | Interference::Hold));
-            active.is_like(NodeFault::DRIFT)
-                || active.is_filter() && (relief == Relief::NoFilters || !loses_messages)
+            if active.loses_messages() {
+                relief == Relief::NoFilters
+            } else {
+                active.is_filter() || active.is_like(NodeFault::DRIFT)
+            }
         });
         lifetime::update_nodes(self, NodeFault::DRIFT, drifting_nodes);
         // The filters have blocked retransmissions too.

@@ -55,6 +55,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         }
         if let Some(count) = selected_count(&run.verdict.trace[position..], &own) {
             let spares_leader = entry.standing
+                && report.cut_short.is_empty()
                 && run.verdict.omitted_probe().is_some_and(|note| note.contains("message filter"));
             let has_effect = count > 0 || spares_leader;
             let is_effect_right = report.no_effect.is_none() == has_effect;

@@ -196,6 +196,32 @@ fn correct_raft_fails_with_no_range_of_timeouts_that_keeps_splitting_votes() {
 }
 
 #[test]
+fn standing_straggle_excuses_only_a_stall_that_ends_with_it() {
+    let straggle =
+        json!({ "at": "0s", "do": { "straggle": { "kind": "request_vote_reply" } }, "standing": true });
+    for (options, stalls) in [(json!({}), false), (json!({ "bug": "votes-once-and-for-all" }), true)] {
+        let file = json!({
+            "version": 1, "name": "straggle", "nodes": 3, "run_for": "3s", "timeline": [straggle],
+            "system": { "whitewater": options },
+        });
+        assert_eq!(runs(&file, 1..=10).any(|verdict| verdict.stalled.is_some()), stalls, "{file}");
+    }
+}
+
+#[test]
+fn no_control_run_waits_for_a_quorum_whose_disks_have_stalled() {
+    let file = json!({
+        "version": 1, "name": "stalled", "nodes": 4, "run_for": "3s", "heartbeat": "23ms",
+        "capacity": { "apply_time": "200us" }, "clients": [{ "count": 2, "every": "50ms" }],
+        "timeline": [
+            { "at": "2s", "do": { "delay": { "takes": "123ms", "to": ["n3", "n4"] } }, "standing": true },
+            { "at": "2400ms", "do": { "stall_disk": { "node": ["n1", "n2", "n3"] } }, "standing": true },
+        ],
+    });
+    assert!(runs(&file, 1..=5).all(|verdict| verdict.settling == RecoveryOutcome::Impossible));
+}
+
+#[test]
 fn isolated_node_excuses_no_stall_of_the_others() {
     let standing = |action: Value| json!({ "at": "0s", "do": action, "standing": true });
     let is_isolated = standing(json!({ "isolate": { "node": "n5" } }));
