@@ -42,7 +42,10 @@ def main() -> int:
         mutants = [mutant for mutant in mutants if mutant.name not in reasons][:: arguments.sample]
 
     def test(mutant: Mutant) -> Trial | None:
-        return run_trial(mutant, arguments.whitewater.resolve(), ["--budget", str(BUDGET)])
+        trial = run_trial(mutant, arguments.whitewater.resolve(), ["--budget", str(BUDGET)])
+        if trial and not trial.is_found and mutant.name not in reasons:
+            return run_trial(mutant, arguments.whitewater.resolve(), [])
+        return trial
 
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         trials = {mutant: trial for mutant, trial in zip(mutants, pool.map(test, mutants), strict=True) if trial}
