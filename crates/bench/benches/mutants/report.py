@@ -41,7 +41,7 @@ INTRODUCTION = """\
 We chose the bugs of the [zoo](zoo.md), and tuned the campaigns on them. Nobody chose these. A script changes the
 [C example](../crates/clients/c/example.c) in one place: it deletes a statement, makes a comparison true or false, moves its boundary, or drops a
 `+ 1` or a `- 1`. Each of the {count} mutants that compile goes to `whitewater test --fail-fast --no-shrink -j 1 --budget {budget}`, a quarter of the
-default profile, on the `cargo install` build. One that passes, and is not listed below as correct, then gets the whole profile; two need that.
+default profile, on the `cargo install` build. One that passes, and is not listed below as correct, then gets the whole profile.
 `make mutants` writes this page.
 
 A failure *blames the right rule* if a step in its explanation breaks a section of the paper that the mutated function implements. That is a coarse
