@@ -10,8 +10,9 @@ mutants: ## test mechanical mutants of the C example and of etcd's raft, and wri
 	cargo build --release --package whitewater-cli
 	python3 crates/bench/benches/mutants $(TARGET)/release/whitewater --report reports/mutants.md
 	python3 crates/bench/benches/etcd_mutants $(TARGET)/release/whitewater --report reports/etcd-mutants.md
-released-bugs: ## test earlier releases of other libraries, and write the report; needs Python 3.11 and two CPU hours
-	python3 crates/bench/benches/released_bugs $(TARGET)/released-bugs --report reports/released-bugs.md
+released-bugs: ## test earlier releases of other libraries, and write the report; needs Python 3.11, Go and three CPU hours
+	cargo build --release --package whitewater-cli
+	python3 crates/bench/benches/released_bugs $(TARGET)/release/whitewater $(TARGET)/released-bugs --report reports/released-bugs.md
 samples: ## the sample pages and exports
 	-$(WHITEWATER) fuzz scenarios/campaign/default.json --seeds 30 --bug commits-older-term -q
 	$(WHITEWATER) report reports -o reports/samples/campaign.html

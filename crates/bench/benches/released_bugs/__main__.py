@@ -13,6 +13,7 @@ from trial import Trial, run_trial
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("whitewater", type=Path, help="the command that tests the releases in Go")
     parser.add_argument("folder", type=Path, help="for each release's command, output and capsules")
     parser.add_argument("--report", type=Path, required=True, help="write the report to this file")
     arguments = parser.parse_args()
@@ -24,16 +25,16 @@ def main() -> int:
     for library, version in sorted(releases):
         print(f"testing {library} {version}", file=sys.stderr)
         try:
-            command = build(library, version, folder)
+            release = build(library, version, folder, arguments.whitewater.resolve())
         except subprocess.CalledProcessError:
             print(f"skipped: the adapter does not build with {library} {version}", file=sys.stderr)
             continue
-        trial = trials[library, version] = run_trial(command, library, folder / "runs" / command.name)
+        trial = trials[library, version] = run_trial(release, folder / "runs" / release.name)
         print(f"  {trial.cpu_seconds:.0f} CPU seconds", file=sys.stderr)
         for number, bug in enumerate(bugs, 1):
             if (bug.library, bug.release) == (library, version) and bug.failing_runs(trial):
                 others = [f"--known-failure={failure}" for failure in trial.failures if bug.failure not in failure]
-                searches[bug] = run_trial(command, library, folder / "searches" / str(number), "--fail-fast", *others)
+                searches[bug] = run_trial(release, folder / "searches" / str(number), "--fail-fast", *others)
     arguments.report.write_text(render(bugs, trials, searches))
     lost = [bug for bug in bugs if bug.failure and bug.result(trials) != "found"]
     for bug in lost:

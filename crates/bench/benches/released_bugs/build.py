@@ -1,9 +1,11 @@
-"""Builds the command with one release of a library, and the unchanged adapter for it."""
+"""Builds the unchanged adapter for a library with one of its releases."""
 
 import json
 import shutil
 import subprocess
 from pathlib import Path
+
+from trial import Release
 
 ROOT = Path(__file__).resolve().parents[4]
 # The adapter's file, its system, and the keys of its dependency.
@@ -13,6 +15,8 @@ ADAPTERS = {
     "omnipaxos": ("omnipaxos.rs", "Omnipaxos", "default-features = false"),
     "raftbare": ("raftbare.rs", "Raftbare", "features = []"),
 }
+# omnipaxos requires links that keep their order.
+SETTINGS = {"omnipaxos": ["--set", "network.in_order=true"]}
 
 
 def manifest(library: str, version: str) -> str:
@@ -52,8 +56,8 @@ fn main() -> std::process::ExitCode {{
 """
 
 
-def build(library: str, version: str, folder: Path) -> Path:
-    """Returns the command. All releases share one crate in `folder`, so that Whitewater is not compiled for each."""
+def build_command(library: str, version: str, folder: Path) -> Release:
+    """All releases share one crate in `folder`, so that Whitewater is not compiled for each."""
     (folder / "src").mkdir(parents=True, exist_ok=True)
     (folder / "src/main.rs").write_text(main_source(library, version))
     (folder / "Cargo.toml").write_text(manifest(library, version))
@@ -61,4 +65,21 @@ def build(library: str, version: str, folder: Path) -> Path:
     # Unlike an exact requirement, `--precise` also selects a release that has been yanked.
     for arguments in (["update", "--workspace"], ["update", library, "--precise", version], ["build", "--release", "--target-dir", "target"]):
         subprocess.run(["cargo", "--quiet", *arguments], cwd=folder, check=True)
-    return Path(shutil.copy(folder / "target/release/released", folder / f"{library}-{version}"))
+    command = Path(shutil.copy(folder / "target/release/released", folder / f"{library}-{version}"))
+    return Release(command.name, command, ["--no-project", "--system", library, *SETTINGS.get(library, [])])
+
+
+def build_hashicorp(version: str, folder: Path, whitewater: Path) -> Release:
+    kit = folder / f"hashicorp-{version}"
+    shutil.rmtree(kit, ignore_errors=True)
+    folder.mkdir(parents=True, exist_ok=True)
+    subprocess.run([whitewater, "new", kit, "--language", "go", "--kit", "hashicorp"], stdout=subprocess.DEVNULL, check=True)
+    for command in (["go", "get", f"github.com/hashicorp/raft@v{version}"], ["go", "mod", "tidy"], ["sh", "build.sh"]):
+        subprocess.run(command, cwd=kit, check=True)
+    # The kit's known failures could hide a listed bug, so the project keeps only its options.
+    project = (kit / "whitewater.toml").read_text().partition("[[known_failure]]")[0]
+    return Release(kit.name, whitewater, ["--no-build"], project.replace('"./raft-sim"', json.dumps(str(kit / "raft-sim"))))
+
+
+def build(library: str, version: str, folder: Path, whitewater: Path) -> Release:
+    return build_command(library, version, folder) if library in ADAPTERS else build_hashicorp(version, folder, whitewater)

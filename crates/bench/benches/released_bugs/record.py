@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from trial import Trial
 
 Trials = dict[tuple[str, str], Trial]
+REPOSITORIES = {"openraft": "databendlabs/openraft", "hashicorp/raft": "hashicorp/raft"}
 
 
 @dataclass(frozen=True)
@@ -31,7 +32,7 @@ class Bug:
 
 def row(bug: Bug, trials: Trials, seconds_to_find: float | None) -> str:
     trial = trials.get((bug.library, bug.release))
-    fix = f" ([fix](https://github.com/databendlabs/openraft/commit/{bug.commit}))" if bug.commit else ""
+    fix = f" ([fix](https://github.com/{REPOSITORIES[bug.library]}/commit/{bug.commit}))" if bug.commit else ""
     figures = f"{bug.failing_runs(trial)} | {trial.cpu_seconds:.0f}" if trial else "|"
     seconds = "" if seconds_to_find is None else f"{seconds_to_find:.1f}"
     return f"| {bug.library} {bug.release} | {bug.title}{fix} | {bug.result(trials)} | {figures} | {seconds} | {bug.remark} |\n"

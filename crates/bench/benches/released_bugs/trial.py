@@ -7,8 +7,15 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
-# omnipaxos requires links that keep their order.
-SETTINGS = {"omnipaxos": ["--set", "network.in_order=true"]}
+
+@dataclass(frozen=True)
+class Release:
+    name: str
+    command: Path
+    # The options of `whitewater test` that select the release.
+    options: list[str]
+    # The text of whitewater.toml, if the release needs one.
+    project: str = ""
 
 
 @dataclass(frozen=True)
@@ -23,16 +30,18 @@ def cpu_of_children() -> float:
     return usage.ru_utime + usage.ru_stime
 
 
-def run_trial(command: Path, library: str, folder: Path, *options: str) -> Trial:
+def run_trial(release: Release, folder: Path, *options: str) -> Trial:
     """Leaves the output and the capsules in `folder`."""
     # Regressions from an earlier trial would run first.
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
-    arguments = ["test", "--no-project", "--no-shrink", "--system", library, *SETTINGS.get(library, []), *options]
+    if release.project:
+        (folder / "whitewater.toml").write_text(release.project)
+    arguments = ["test", "--no-shrink", *release.options, *options]
     start = cpu_of_children()
     with (folder / "output.txt").open("w") as output:
-        code = subprocess.run([command, *arguments], cwd=folder, stdout=output, stderr=output, check=False).returncode
+        code = subprocess.run([release.command, *arguments], cwd=folder, stdout=output, stderr=output, check=False).returncode
     if code not in (0, 1, 3):
-        raise SystemExit(f"error: {command.name} exited with {code}; see {output.name}")
+        raise SystemExit(f"error: {release.name} exited with {code}; see {output.name}")
     causes = json.loads((folder / "reports/latest/summary.json").read_text()).get("causes", {}).get("new", [])
     return Trial(cpu_of_children() - start, {f"{cause['property']}: {cause['cause']}": cause["runs"] for cause in causes})
