@@ -70,10 +70,10 @@ def build_command(library: str, version: str, folder: Path) -> Release:
 
 
 def build_hashicorp(version: str, folder: Path, whitewater: Path) -> Release:
-    kit = folder / f"hashicorp-{version}"
+    kit = folder / f"hashicorp-{version.replace('.', '-')}"
     shutil.rmtree(kit, ignore_errors=True)
     folder.mkdir(parents=True, exist_ok=True)
-    subprocess.run([whitewater, "new", kit, "--language", "go", "--kit", "hashicorp"], stdout=subprocess.DEVNULL, check=True)
+    subprocess.run([whitewater, "new", kit.name, "--language", "go", "--kit", "hashicorp"], cwd=folder, stdout=subprocess.DEVNULL, check=True)
     for command in (["go", "get", f"github.com/hashicorp/raft@v{version}"], ["go", "mod", "tidy"], ["sh", "build.sh"]):
         subprocess.run(command, cwd=kit, check=True)
     # The kit's known failures could hide a listed bug, so the project keeps only its options.
