@@ -9,7 +9,7 @@ use crate::recovery::{CheckVariant, may_keep_nodes_down};
 use crate::replica::{System, Unsupported};
 use crate::run::window::TraceWindow;
 use crate::run::{Settings, Simulation};
-use crate::verdict::measured::{EarlyEnd, is_unmet_cause, unexpected_stall};
+use crate::verdict::measured::{EarlyEnd, unexpected_stall, unmet_cause};
 use crate::verdict::{ExpectationResult, Outcome, RecoveryOutcome, Verdict};
 use crate::world::expectations::claim_key;
 use crate::world::scene::RunObserver;
@@ -108,10 +108,8 @@ impl<S: System> Simulation<S> {
         if usual.outcome() == Outcome::Held && (has_failed || has_missed) || is_cut_short(&repeated) {
             return Ok(Answers { variant, ..Answers::default() });
         }
-        let is_of_result = |cause: &Cause| {
-            is_unmet_cause(cause)
-                && repeated.expected.iter().any(|result| cause.text().contains(&result.what))
-        };
+        let is_of_result =
+            |cause: &Cause| repeated.expected.iter().any(|result| *cause == unmet_cause(result, &plan.name));
         let causes = Vec::from_iter(self.last_run.causes.drain(..).filter(is_of_result));
         Ok(Answers { variant: CheckVariant::Usual, results: repeated.expected, causes })
     }

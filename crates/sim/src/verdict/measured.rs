@@ -27,7 +27,7 @@ pub(crate) const LATE_COMMITS_SUFFIX: &str = " before the recovery check";
 pub(crate) const LATE_CONDITION_SUFFIX: &str = ", once faults ended";
 
 /// How the cause of an unmet expectation begins.
-pub(crate) const UNMET_CAUSE_PREFIX: &str = "unmet `";
+const UNMET_CAUSE_PREFIX: &str = "unmet `";
 
 const MEASURED_SEPARATOR: &str = ", measured ";
 
@@ -110,6 +110,11 @@ pub fn has_late_condition(verdict: &Verdict) -> bool {
 pub fn unexpected_stall(verdict: &Verdict) -> Option<&Finding> {
     let expected_stall = ExpectationKind::Violation(Property::Progress.name());
     verdict.stalled.as_ref().filter(|_| verdict.expected.iter().all(|result| result.kind() != expected_stall))
+}
+
+/// The cause under which an unmet expectation of `scenario` is a known failure.
+pub(crate) fn unmet_cause(result: &ExpectationResult, scenario: &str) -> Cause {
+    Cause::new(Property::Progress, &format!("{UNMET_CAUSE_PREFIX}{}` in {scenario}", result.what))
 }
 
 /// Returns true if a cause under `progress` is an unmet expectation rather than a stall.

@@ -7,7 +7,7 @@ use crate::recovery::diagnosis::{RecoveryReport, StallReport};
 use crate::replica::System;
 use crate::verdict::ExpectationResult;
 use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
-use crate::verdict::measured::{KNOWN_FAILURE_SUFFIX, UNMET_CAUSE_PREFIX};
+use crate::verdict::measured::{KNOWN_FAILURE_SUFFIX, unmet_cause};
 use crate::world::World;
 use std::ops::BitOr;
 use whitewater_check::exemptions::{Cause, Exemptions};
@@ -87,9 +87,7 @@ impl<S: System> World<S> {
                 );
                 result.held = match stopped_by_failure && !is_invariant {
                     true => violation.is_none() && reported_stall.is_none(),
-                    false => !record_cause(
-                        self.scenario_specific_cause(&format!("{UNMET_CAUSE_PREFIX}{}`", result.what)),
-                    ),
+                    false => !record_cause(unmet_cause(result, &self.plan.name)),
                 };
                 result.measured += if result.held { KNOWN_FAILURE_SUFFIX } else { "" };
             }
@@ -108,8 +106,10 @@ impl<S: System> World<S> {
 
     fn reportable_stall_causes(&self, stall: &StallReport, exemptions: &Exemptions) -> Vec<Cause> {
         let mut causes = Vec::from_iter(stall.causes.iter().map(|text| Cause::new(Property::Progress, text)));
-        let old_format_causes =
-            stall.legacy_symptoms.iter().map(|symptom| self.scenario_specific_cause(symptom));
+        let old_format_causes = stall
+            .legacy_symptoms
+            .iter()
+            .map(|symptom| Cause::new(Property::Progress, &format!("{symptom} in {}", self.plan.name)));
         let listed_old_format_cause = old_format_causes.into_iter().find(|cause| exemptions.is_listed(cause));
         // Earlier releases identified a known liveness failure by symptom and scenario name. An entry in that
         // old format covers every cause that has no entry of its own. While the known-failure list is being
@@ -121,12 +121,6 @@ impl<S: System> World<S> {
             causes.push(cause);
         }
         causes
-    }
-
-    /// Builds a failure cause that includes the scenario's name, for a description that is meaningful
-    /// only within that scenario.
-    fn scenario_specific_cause(&self, description: &str) -> Cause {
-        Cause::new(Property::Progress, &format!("{description} in {}", self.plan.name))
     }
 }
 
