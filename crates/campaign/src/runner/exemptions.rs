@@ -10,6 +10,7 @@ use whitewater_check::exemptions::{Cause, ExemptionSource, Exemptions, Waiver};
 use whitewater_check::internal::departures::Departures;
 use whitewater_check::internal::exercised::ExercisedChecks;
 use whitewater_check::property::Property;
+use whitewater_check::types::NodeId;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::UncaughtErrors;
 use whitewater_sim::internal::is_unmet_cause;
@@ -61,19 +62,27 @@ pub struct CauseOccurrences {
     pub runs: u64,
     /// The lowest seed that failed with this cause, and the name of that seed's scenario.
     pub example: Option<(u64, String)>,
+    /// For a departure from figure 2, the node and the step that show it in the example.
+    #[doc(hidden)]
+    pub place: Option<(NodeId, u32)>,
 }
 
 impl CauseOccurrences {
     /// Creates the count for one failure cause. `example_run` is a seed and its scenario's name.
     #[must_use]
     pub fn new(runs: u64, example_run: Option<(u64, String)>) -> Self {
-        Self { runs, example: example_run }
+        Self { runs, example: example_run, place: None }
     }
 
     fn merge(&mut self, other: &Self) {
         self.runs = self.runs.saturating_add(other.runs);
         // Keep the lowest seed, so that the example does not depend on the order of the merges.
-        self.example = self.example.take().into_iter().chain(other.example.clone()).min();
+        if other.example.is_some()
+            && (self.example.is_none() || (&other.example, other.place) < (&self.example, self.place))
+        {
+            self.example.clone_from(&other.example);
+            self.place = other.place;
+        }
     }
 }
 
@@ -225,7 +234,8 @@ impl CauseLog {
         if let Some(reason) = liveness_skip_reason {
             counts.omitted_probes.entry(reason.to_owned()).or_default().merge(&occurrence);
         }
-        for (departure, _) in departures.iter() {
+        for (departure, at) in departures.iter() {
+            let occurrence = CauseOccurrences { place: Some((at.node, at.step)), ..occurrence.clone() };
             counts.departures.entry(departure.name().to_owned()).or_default().merge(&occurrence);
         }
         if scenario.exemptions().accepts_all_causes() {

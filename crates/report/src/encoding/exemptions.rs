@@ -9,6 +9,7 @@ use whitewater_campaign::fuzz::{CauseCounts, CauseOccurrences};
 use whitewater_check::exemptions::{
     Cause, ExemptionSource, Exemptions, FailureFrequency, KnownFailure, Waiver,
 };
+use whitewater_check::types::NodeId;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct WaiverJson {
@@ -167,16 +168,32 @@ pub(crate) struct RunsByReasonJson {
     runs: u64,
     seed: Option<DecimalString>,
     scenario: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    node: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    step: Option<u32>,
 }
 
 impl RunsByReasonJson {
     pub(crate) fn from_reason_and_count((reason, occurrences): (&String, &CauseOccurrences)) -> Self {
         let (seed, scenario) = occurrences.example.clone().unzip();
-        Self { reason: reason.clone(), runs: occurrences.runs, seed: seed.map(DecimalString), scenario }
+        let (node, step) = occurrences.place.map(|(node, step)| (node.to_string(), step)).unzip();
+        Self {
+            reason: reason.clone(),
+            runs: occurrences.runs,
+            seed: seed.map(DecimalString),
+            scenario,
+            node,
+            step,
+        }
     }
 
     pub(crate) fn restore(self) -> (String, CauseOccurrences) {
-        (self.reason, CauseOccurrences::new(self.runs, self.seed.map(|seed| seed.0).zip(self.scenario)))
+        let mut occurrences =
+            CauseOccurrences::new(self.runs, self.seed.map(|seed| seed.0).zip(self.scenario));
+        let slot = self.node.and_then(|name| name.strip_prefix('n')?.parse::<u8>().ok()?.checked_sub(1));
+        occurrences.place = slot.map(NodeId).zip(self.step);
+        (self.reason, occurrences)
     }
 }
 

@@ -6,7 +6,7 @@ use crate::sections::checks::{
     CORE_RAFT_CHECKS, FIGURE_2_CHECKS, RAFT_FEATURES, RaftFeature, check_not_run_in_kit_message,
     check_not_run_message,
 };
-use crate::text::format::{pluralize, printable};
+use crate::text::format::{format_number, pluralize, printable};
 use whitewater_campaign::fuzz::CauseOccurrences;
 use whitewater_campaign::shard::Shard;
 use whitewater_check::internal::departures::Departure;
@@ -91,8 +91,12 @@ impl TestReport {
     pub(super) fn departure_notes(&self) -> impl Iterator<Item = String> {
         Departure::all().filter_map(|departure| {
             let occurrences = self.causes.departures.get(departure.name())?;
+            // The reports of earlier releases have no place.
+            let place = occurrences
+                .place
+                .map_or_else(String::new, |(node, step)| format!(" ({node}, step {})", format_number(step)));
             Some(format!(
-                "a node {}, which departs from figure 2 but is safe; in {}, such as {}",
+                "a node {}, which departs from figure 2 but is safe; in {}, such as {}{place}",
                 departure.behaviour(),
                 pluralize(occurrences.runs, "run"),
                 self.example_run(occurrences)?
