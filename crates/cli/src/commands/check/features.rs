@@ -1,6 +1,6 @@
 //! `check --program`: runs one short scenario for each feature that a program declares, to find bugs of its adapter.
 
-use crate::commands::check::metadata::StrayMetadata;
+use crate::commands::check::metadata::SeenMetadata;
 use crate::commands::check::protocol::{MAX_EVENTS, ProgramCheck};
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -50,11 +50,11 @@ impl ProgramCheck<'_> {
     pub(super) fn check_features(
         &self,
         has_commits: bool,
-        stray_metadata: &StrayMetadata,
+        seen_metadata: &SeenMetadata,
     ) -> Result<String, CliError> {
         // Every other scenario would fail for the same reason. A Raft that commits nothing yet is only unfinished,
         // unless a storm of messages or timers is what keeps it from committing.
-        match self.run_feature(&BASIC_CHECK, stray_metadata)? {
+        match self.run_feature(&BASIC_CHECK, seen_metadata)? {
             Err(failure) if has_commits || failure.is_endless => {
                 return Err(CliError::new(Exit::Violated, failure.text.trim_end()));
             }
@@ -77,7 +77,7 @@ impl ProgramCheck<'_> {
                 _ = writeln!(warnings, "  not tested: {}, which the default profile skips", check.feature);
                 continue;
             }
-            match self.run_feature(check, stray_metadata)? {
+            match self.run_feature(check, seen_metadata)? {
                 Ok(runs) if runs.verdicts.is_empty() => {
                     _ = writeln!(
                         warnings,
@@ -113,7 +113,7 @@ impl ProgramCheck<'_> {
     fn run_feature(
         &self,
         check: &FeatureCheck,
-        stray_metadata: &StrayMetadata,
+        seen_metadata: &SeenMetadata,
     ) -> Result<Result<FeatureRuns, FeatureFailure>, CliError> {
         let name = check.scenario.qualified_name();
         let (loaded, mut runner, mut runs) =
@@ -122,7 +122,7 @@ impl ProgramCheck<'_> {
         let settings = Settings { keep: TraceRetention::All, max_events: MAX_EVENTS, ..Settings::default() };
         for seed in (1..=SEED_COUNT).filter(|_| loaded.skip_reason.is_none()) {
             let plan = self.plan(&loaded.scenario, seed)?;
-            let Ok(verdict) = runner.watched(plan.clone(), &settings, stray_metadata.observer()) else {
+            let Ok(verdict) = runner.watched(plan.clone(), &settings, seen_metadata.observer()) else {
                 continue;
             };
             if verdict.outcome() != Outcome::Held {

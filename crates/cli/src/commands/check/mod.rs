@@ -125,9 +125,10 @@ fn write_results(
 fn check_program(check: &ProgramCheck<'_>) -> Result<String, CliError> {
     let (report, runs) = check.check_protocol()?;
     let report = report + &check.check_interleaving(&runs)?;
-    let stray_metadata = metadata::StrayMetadata::default();
-    let features = check.check_features(runs.iter().any(|(_, verdict)| verdict.commits > 0), &stray_metadata);
-    let warnings = stray_metadata.warnings();
+    let seen_metadata = metadata::SeenMetadata::default();
+    let has_commits = runs.iter().any(|(_, verdict)| verdict.commits > 0);
+    let features = check.check_features(has_commits, &seen_metadata);
+    let warnings = seen_metadata.warnings(has_commits);
     // An error replaces the report, but these may be its cause.
     if features.is_err() {
         warnings.lines().for_each(|warning| eprint(warning.trim_start()));
