@@ -138,6 +138,63 @@ class TruncatesWithStrayField(SetsGrantedOnRequests):
         super().append_entries(sender, term, prev_log_index, prev_log_term, entries, commit_index)
 
 
+class IgnoresEarlierTerms(Raft):
+    def message(self, sender: int, kind: str, term: int, fields: dict[str, Any]) -> None:
+        if term >= self.term:
+            super().message(sender, kind, term, fields)
+
+
+class TakesOwnVoteBack(Raft):
+    """n2 gives up its election before its vote requests have left."""
+
+    def send(self, to: int, kind: str, **fields: Any) -> None:
+        if (self.id, kind) == (2, "request_vote"):
+            self.set_timer(1, 10_000_000)
+            self.set_timer(0, 40_000_000)
+        else:
+            super().send(to, kind, **fields)
+
+    def timer(self, timer: str | int) -> None:
+        if timer == 0:
+            super().send(3, "request_vote", last_log_index=0, last_log_term=0)
+        elif timer == 1:
+            self.role, self.vote = "follower", None
+            self.write(term=self.term)
+            self.sync()
+        super().timer(timer)
+
+
+class KeepsPreVoteAcrossTerms(Raft):
+    def timer(self, timer: str | int) -> None:
+        if timer == "election" and self.id == 2:
+            self.send(3, "PreVote")
+        else:
+            super().timer(timer)
+
+    def message(self, sender: int, kind: str, term: int, fields: dict[str, Any]) -> None:
+        if kind == "PreVote":
+            self.send(sender, "PreVoteReply", granted=True)
+        elif kind == "PreVoteReply":
+            self.stand_for_election()
+        else:
+            super().message(sender, kind, term, fields)
+
+
+class SendsUncappedHeartbeats(Raft):
+    def send_entries(self, peer: int) -> None:
+        if (self.id, peer) == (2, 1):
+            self.send(peer, "Heartbeat", commit_index=self.commit_index)
+        else:
+            super().send_entries(peer)
+
+    def message(self, sender: int, kind: str, term: int, fields: dict[str, Any]) -> None:
+        super().message(sender, kind, term, fields)
+        if kind == "Heartbeat":
+            self.follow(sender)
+            self.sync()
+            self.commit(min(fields["commit_index"], self.last_index()))
+
+
 class RepliesEarly(Raft):
     def request(self, command: str, read_only: bool) -> None:
         super().request(command, read_only)
@@ -213,6 +270,26 @@ CASES: dict[type[Raft], tuple[list[dict[str, object]], str, str]] = {
         ],
         "on n1's AppendEntries (term 1, entry 2), although nothing conflicts breaks",
         "heartbeat",
+    ),
+    IgnoresEarlierTerms: (
+        [{**at(20, "drop", kind="request_vote"), "standing": True}, at(20, "isolate", 20, node="n3"), write(25), at(30, "timeout", node="n3")],
+        "nor later ones; a rejection would tell n1 of that term breaks",
+        "replies neither",
+    ),
+    TakesOwnVoteBack: (
+        [at(1, "drop", kind="append_entries"), at(1, "delay", kind="request_vote", to="n2", takes="20ms"), at(5, "timeout", node="n2")],
+        "n2 votes for itself in term 1\nn2 clears its vote for itself",
+        "timer fires",
+    ),
+    KeepsPreVoteAcrossTerms: (
+        [at(1, "drop", kind="append_entries"), at(2, "delay", kind="PreVoteReply", takes="9ms"), at(3, "timeout", node="n2")],
+        "n2 enters term 1 on n1's RequestVote (term 1), which ends its pre-vote for term 1",
+        "without a pre-vote breaks",
+    ),
+    SendsUncappedHeartbeats: (
+        [at(20, "isolate", 60, node="n1"), write(30), at(40, "timeout", node="n2")],
+        "n2 sends n1 a heartbeat with commit index 2, although n1 has not acknowledged entry 2",
+        "learns from",
     ),
     SendsNegativeTerm: ([], "sent a wrong last log entry", "breaks"),
 }

@@ -5,9 +5,7 @@ use crate::recording::Moment;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::facts::Fact::{After, Does};
 use crate::why::facts::{Act, State, say};
-use crate::why::format::{
-    format_entry, format_entry_range, format_entry_with_command, format_trigger, join_list,
-};
+use crate::why::format::{format_entry, format_entry_range, format_entry_with_command, join_list};
 use crate::why::priority::Priority;
 use crate::why::replication::append_entries::ReceivedAppend;
 use whitewater_check::types::{Index, NodeId};
@@ -158,7 +156,7 @@ impl Explainer<'_> {
                     format!(
                         "{node} commits its own {}{}, which only verifies the log up to index {last_index}",
                         format_entry(index, local_entry),
-                        format_trigger(self.record_at(event_pos))
+                        self.fields.format_trigger(self.record_at(event_pos))
                     ),
                 );
                 ("figure 2", text)
@@ -277,7 +275,7 @@ impl Explainer<'_> {
         };
         let text = format!(
             "{node} advances lastApplied to {last_applied}{} without applying {skipped_entries_text}",
-            format_trigger(event)
+            self.fields.format_trigger(event)
         );
         self.blame_record(pos, "figure 2", (LineTopic::StepStart, text));
     }

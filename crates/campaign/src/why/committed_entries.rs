@@ -7,9 +7,7 @@ use crate::recording::node_history::NodeState;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::facts::Fact::{After, WhenSent};
 use crate::why::facts::{Sentence, State, say};
-use crate::why::format::{
-    format_entry, format_message, format_node_list, format_optional_entry, format_trigger,
-};
+use crate::why::format::{format_entry, format_node_list, format_optional_entry};
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
 use whitewater_check::observe::{Kind, Role};
@@ -70,7 +68,7 @@ impl Explainer<'_> {
         time_point: Moment,
         pos: usize,
     ) {
-        let trigger = format_trigger(self.record_at(pos));
+        let trigger = self.fields.format_trigger(self.record_at(pos));
         let text = say!("{node} marks {} committed{trigger}", After(State::Entry(index, Some(entry))));
         // A follower may act on a leader's message only once its own fsync has finished.
         let start_pos = self.last_record_pos(node, RecordKind::Started, 0, pos + 1).unwrap_or(0);
@@ -226,7 +224,7 @@ impl Explainer<'_> {
             let text = format!(
                 "{node} receives {}'s {}, which does not cover entry {index}; its own last index is {last_index}",
                 ack.peer,
-                format_message(ack)
+                self.fields.format_message(ack)
             );
             self.add_line(Priority::ACK_WITHOUT_DURABLE_ENTRY, arrival_pos, "", (LineTopic::StepStart, text));
         }
@@ -246,7 +244,7 @@ impl Explainer<'_> {
             let is_ack = record.what == RecordKind::Received(Kind::AppendEntriesReply)
                 && record.granted() == Some(true);
             let would_add_replica =
-                replica_mask & record.peer.bit() == 0 && record.event().log_index() >= index;
+                replica_mask & record.peer.bit() == 0 && self.fields.read(record).covers(index);
             record.node == node && is_ack && would_add_replica && Term::from(record.term) < term
         });
         if let Some((pos, record)) = stale_ack {
@@ -254,7 +252,7 @@ impl Explainer<'_> {
                 Priority::STALE_ACK,
                 pos,
                 "",
-                format!("{node} receives {}'s stale {}", record.peer, format_message(record)),
+                format!("{node} receives {}'s stale {}", record.peer, self.fields.format_message(record)),
             );
         }
     }
@@ -304,7 +302,7 @@ impl Explainer<'_> {
     /// acknowledged, or if the cluster has a single node. Otherwise there is no way to tell which
     /// replicas a leader counted.
     pub(super) fn are_acks_observable(&self) -> bool {
-        self.recording.nodes() == 1 || self.trace_has_ack_fields()
+        self.recording.nodes() == 1 || self.fields.acks
     }
 
     /// Returns true if, between its last election and `time_point`, `node` received an AppendEntries reply or a custom
@@ -374,7 +372,7 @@ impl Explainer<'_> {
         time_point: Moment,
     ) -> Option<(usize, String)> {
         let (recording, ack) = (self.recording, self.record_at(send_pos));
-        let (peer, index, term) = (ack.node, ack.event().log_index(), Term::from(ack.term));
+        let (peer, index, term) = (ack.node, self.fields.read(ack).last_index()?, Term::from(ack.term));
         let (pos, event) = recording.trace().step_start(ack.step)?;
         let (local_entry, leader_entry) =
             (recording.entry(peer, index, time_point), recording.entry(leader, index, time_point)?);
@@ -384,7 +382,7 @@ impl Explainer<'_> {
             || self.is_entry_unrecorded(peer, index, time_point);
         let text = format!(
             "{peer} acks index {index}{}; it has {} where {leader} has {}",
-            format_trigger(event),
+            self.fields.format_trigger(event),
             format_optional_entry(index, local_entry),
             format_entry(index, leader_entry)
         );
@@ -395,7 +393,7 @@ impl Explainer<'_> {
                 |(_, message)| {
                     (message.what, message.peer, message.term)
                         == (RecordKind::Received(Kind::AppendEntries), leader, ack.term)
-                        && message.event().log_index() >= index
+                        && self.fields.read(message).last_index().is_none_or(|last_index| last_index >= index)
                 },
             );
         (is_same_term
@@ -557,20 +555,24 @@ impl Explainer<'_> {
         let append = self.append_received_at(pos);
         let is_blamed = append.is_some_and(|append| self.check_append_rules(&append));
         let Some((_, send_time_point)) = self.sender_and_send_time_point(pos) else { return };
-        let last_index = record.event().log_index();
+        let verified_index = self.fields.read(record).last_index();
         let leader_entry = self.recording.entry(leader, index, send_time_point);
         let is_leader_up = self.recording.state(leader, send_time_point).up;
         let differs_from_leader = is_leader_up && leader_entry != Some(entry);
         // A bare heartbeat is the one message whose sender answers for its commit index, by capping it at the matchIndex.
         let is_verified_by_receiver = kind != Kind::AppendEntries && kind.standard_name() != "Heartbeat";
-        if kind == Kind::AppendEntries && differs_from_leader && index > last_index && !is_blamed {
+        if let Some(last_index) = verified_index.filter(|last_index| index > *last_index)
+            && kind == Kind::AppendEntries
+            && differs_from_leader
+            && !is_blamed
+        {
             let text = (
                 LineTopic::Commit,
                 format!(
                     "{node} commits its own {}{}, which only verifies the log up to index \
                  {last_index}; {leader} has {}",
                     format_entry(index, entry),
-                    format_trigger(record),
+                    self.fields.format_trigger(record),
                     format_optional_entry(index, leader_entry)
                 ),
             );
@@ -580,13 +582,15 @@ impl Explainer<'_> {
                 (format_entry(index, entry), format_optional_entry(index, leader_entry));
             let text = format!(
                 "{node} commits its own {local_entry}{} without verifying it; {leader} has {leader_entry}",
-                format_trigger(record)
+                self.fields.format_trigger(record)
             );
             self.blame_record(
                 pos,
                 if kind == Kind::InstallSnapshot { "§7" } else { "figure 2" },
                 (LineTopic::Commit, text),
             );
+        } else if kind.standard_name() == "Heartbeat" && differs_from_leader && leader_entry.is_some() {
+            self.blame_commit_on_heartbeat(pos, index, entry);
         } else if let Some(sent_state) =
             self.finished_step_end(record.cause, leader).map(|end| self.recording.state(leader, end))
             && self
@@ -597,7 +601,7 @@ impl Explainer<'_> {
             let text = say!(
                 "{node} marks {} committed{}, although {leader}'s commitIndex was {}",
                 format_entry(index, entry),
-                format_trigger(record),
+                self.fields.format_trigger(record),
                 WhenSent(State::CommitIndex(sent_state.commit_index))
             );
             self.blame_early_commit(pos, index, text);
@@ -607,6 +611,49 @@ impl Explainer<'_> {
             self.add_line(Priority::FOLLOWER_COMMIT, pos, "§5.3", text);
         }
         self.queue_explanation(ExplainTask::Commit(leader, index, send_time_point));
+    }
+
+    /// The heartbeat at `pos` has made a follower commit its own `entry`, which the leader does not have. The commit index
+    /// in the heartbeat shows which of them is at fault.
+    fn blame_commit_on_heartbeat(&mut self, pos: usize, index: Index, entry: Entry) {
+        let heartbeat = self.record_at(pos);
+        let Record { node, peer: leader, step, term, .. } = *heartbeat;
+        let Some(send_pos) = self.recording.trace().send_pos(pos) else { return };
+        let entry = format_entry(index, entry);
+        let text = format!("{node} commits its own {entry}{}", self.fields.format_trigger(heartbeat));
+        let text = match self.recording.stated_index(step) {
+            Some(stated) if stated < index => {
+                let text = format!("{text}, whose commit index is only {stated}");
+                return self.blame_record(pos, "figure 2", (LineTopic::Commit, text));
+            }
+            // A heartbeat that states a log position leaves the check to its receiver.
+            Some(_) if self.recording.log_position(step).is_some() => {
+                let text = format!("{text} without verifying it");
+                return self.blame_record(pos, "figure 2", (LineTopic::Commit, text));
+            }
+            Some(stated) => {
+                let acks = self.highest_acks_before(leader, term.into(), send_pos);
+                if self.are_acks_observable()
+                    && !acks.iter().any(|ack| ack.peer == node && ack.index >= index)
+                {
+                    let text = format!(
+                        "{leader} sends {node} a heartbeat with commit index {stated}, although {node} has not acknowledged \
+                         entry {index}; without a prevLogIndex, it must not exceed the matchIndex"
+                    );
+                    self.blame_record(send_pos, "figure 2", text);
+                }
+                text
+            }
+            // The step breaks figure 2 in any case, but a design may leave it to the leader to prevent that.
+            None => {
+                let text = format!(
+                    "{text}, which does not verify it; either {node} must check, or {leader} must cap the commit index \
+                     (report `commit_index` to see which)"
+                );
+                return self.blame_record(pos, "figure 2", (LineTopic::Commit, text));
+            }
+        };
+        self.add_line(Priority::UNATTRIBUTED_VIOLATION, pos, "figure 2", (LineTopic::Commit, text));
     }
 
     /// The message at `pos` has made a follower commit `index` before its leader. Its leaderCommit shows which is at fault.

@@ -7,7 +7,6 @@
 
 use crate::recording::indexed_trace::is_send_of;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
-use crate::why::format::format_message;
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
 use whitewater_check::finding::Finding;
@@ -192,7 +191,7 @@ impl Explainer<'_> {
         let text = format!(
             "{} announces the commit of entry {index} in its {}",
             send_record.node,
-            format_message(send_record)
+            self.fields.format_message(send_record)
         );
         Some((pos, (LineTopic::Commit, text)))
     }

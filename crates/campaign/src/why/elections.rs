@@ -7,14 +7,13 @@ use crate::recording::indexed_trace::{received_kind, sent_kind};
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::facts::Fact::{Before, NotYet, VotedFor};
 use crate::why::facts::{Act, State, say};
-use crate::why::format::{
-    candidate_name, format_entry, format_log_end, format_trigger, join_list, message_name,
-};
+use crate::why::format::{candidate_name, format_entry, format_log_end, join_list, message_name};
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
 use std::collections::BTreeMap;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
+use whitewater_check::statement::{Evidence, Statement};
 use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::trace::{Record, RecordKind};
@@ -207,7 +206,7 @@ impl Explainer<'_> {
         }
         let mut text = say!(
             "{node} becomes leader of term {term}{}, although it never started an election for that term; it was a {} in it",
-            format_trigger(event),
+            self.fields.format_trigger(event),
             Before(State::Role(before.role))
         );
         if let Some(&vote) = votes.first() {
@@ -387,7 +386,7 @@ impl Explainer<'_> {
             .recording
             .step_event(node, time_point)
             .filter(|(_, event)| matches!(event.what, RecordKind::Received(_)));
-        event.map_or_else(String::new, |(_, event)| format_trigger(event))
+        event.map_or_else(String::new, |(_, event)| self.fields.format_trigger(event))
     }
 
     /// Returns the `(term, index)` of `node`'s last log entry both before and after the step that ended
@@ -459,16 +458,27 @@ impl Explainer<'_> {
     }
 
     /// Returns the candidates that `voter` voted for in `term`, each with the trace position at which
-    /// the vote was sent. Votes for a candidate that was already leader have no effect, and are left
-    /// out.
+    /// the vote was cast. Votes for a candidate that was already leader have no effect, and are left
+    /// out, unless the violation names them.
     pub(super) fn votes_cast(&self, voter: NodeId, term: Term) -> Vec<(NodeId, usize)> {
         let mut votes = self
             .collect_votes(|voter_and_term| voter_and_term == (voter, term))
             .remove(&(voter, term))
             .unwrap_or_default();
-        votes.retain(|(candidate, pos)| {
-            let state = self.recording.state(*candidate, self.recording.moment_before(*pos));
-            state.role != Role::Leader || state.term != term
+        // A candidate votes for itself when it starts its election. Its requests may leave much later.
+        if let Some(own) = votes.iter().position(|(candidate, _)| *candidate == voter)
+            && let Some(start_pos) =
+                self.election_start_pos(voter, term).filter(|pos| *pos < votes[0].1 && own > 0)
+        {
+            votes.remove(own);
+            votes.insert(0, (voter, start_pos));
+        }
+        let evidence = self.recording.evidence(Property::OneVoteATerm);
+        votes.retain(|&(candidate, pos)| {
+            let state = self.recording.state(candidate, self.recording.moment_before(pos));
+            let is_named =
+                |item: &Evidence| (item.at.node, item.says) == (voter, Statement::Voted { candidate, term });
+            state.role != Role::Leader || state.term != term || evidence.iter().any(is_named)
         });
         votes
     }
@@ -593,7 +603,8 @@ impl Explainer<'_> {
                 }) {
                     return true;
                 }
-                let trigger_text = event.map_or_else(String::new, |(_, record)| format_trigger(record));
+                let trigger_text =
+                    event.map_or_else(String::new, |(_, record)| self.fields.format_trigger(record));
                 let text = format!(
                     "{voter} clears its vote for {}{trigger_text}, although it stays in term {term}",
                     candidate_name(voter, vote)

@@ -6,7 +6,7 @@ use crate::recording::{Moment, Recording};
 use crate::why::Line;
 use crate::why::facts::Sentence;
 use crate::why::facts::verify::Place;
-use crate::why::format::format_trigger;
+use crate::why::message_fields::ReportedFields;
 use crate::why::priority::{Priority, line_weight};
 use crate::why::window::is_at_edge;
 use std::cell::{Cell, OnceCell};
@@ -115,10 +115,7 @@ pub(super) struct Explainer<'a> {
     pub(super) mismatched_acks: Vec<(usize, String)>,
     /// Whether nodes use a configuration as soon as they append it to their log. Computed on first use.
     pub(super) cached_adopts_on_append: OnceCell<bool>,
-    /// Whether the trace shows the fields of AppendEntries requests. Computed on first use.
-    pub(super) cached_has_append_fields: OnceCell<bool>,
-    /// Whether the trace shows the fields of AppendEntries replies. Computed on first use.
-    pub(super) cached_has_ack_fields: OnceCell<bool>,
+    pub(super) fields: ReportedFields,
     /// Whether the explanation looked for the entries of a message, and the recording did not have them.
     pub(super) lacks_contents: Cell<bool>,
     pending_tasks: VecDeque<(u8, ExplainTask)>,
@@ -157,8 +154,7 @@ impl<'a> Explainer<'a> {
             stale_config_step: None,
             mismatched_acks: Vec::new(),
             cached_adopts_on_append: OnceCell::new(),
-            cached_has_append_fields: OnceCell::new(),
-            cached_has_ack_fields: OnceCell::new(),
+            fields: ReportedFields::detect(recording),
             lines: Vec::new(),
             lacks_contents: Cell::new(false),
             pending_tasks: VecDeque::new(),
@@ -378,7 +374,7 @@ impl<'a> Explainer<'a> {
     pub(super) fn describe_trigger(&self, node: NodeId, time_point: Moment) -> String {
         self.recording
             .step_event(node, time_point)
-            .map_or_else(String::new, |(_, event)| format_trigger(event))
+            .map_or_else(String::new, |(_, event)| self.fields.format_trigger(event))
     }
 
     /// Iterates over the trace records from position `from_pos` up to but excluding `to_pos`, with their

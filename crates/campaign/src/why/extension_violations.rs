@@ -3,7 +3,7 @@
 
 use crate::recording::indexed_trace::is_receipt_of;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
-use crate::why::format::{format_message, format_node_list, format_quorum_shortfall, format_trigger};
+use crate::why::format::{format_node_list, format_quorum_shortfall};
 use crate::why::priority::Priority;
 use whitewater_check::finding::Finding;
 use whitewater_check::statement::{Evidence, Statement};
@@ -114,7 +114,10 @@ impl Explainer<'_> {
                 (LineTopic::Log, text)
             }
             (UsesOtherMembers { members }, _) => {
-                let text = format!("{node} uses {members}{}, but {other_evidence}", format_trigger(event));
+                let text = format!(
+                    "{node} uses {members}{}, but {other_evidence}",
+                    self.fields.format_trigger(event)
+                );
                 return Some(("§6", LineTopic::Configuration, text));
             }
             _ => return None,
@@ -130,7 +133,8 @@ impl Explainer<'_> {
         other_evidence: &Evidence,
     ) -> Option<BlameDescription> {
         use Statement::{PreVotesFrom, ReportedTransfer, SkippedPreVote, Stood, StoodOnStalePreVote};
-        let (node, trigger_text) = (self.record_at(pos).node, format_trigger(self.record_at(pos)));
+        let (node, trigger_text) =
+            (self.record_at(pos).node, self.fields.format_trigger(self.record_at(pos)));
         let (term, reason) = match (statement, other_evidence.says) {
             (ReportedTransfer { to: target }, _) => {
                 self.add_transfer_request_line(target, pos);
@@ -150,7 +154,7 @@ impl Explainer<'_> {
                     ),
                 )
             }
-            (Stood { term }, SkippedPreVote) => (term, "without a pre-vote".to_owned()),
+            (Stood { term }, SkippedPreVote) => (term, "without a pre-vote for that term".to_owned()),
             (StoodOnStalePreVote { term, .. }, _) => (term, format!("requested before {other_evidence}")),
             _ => return None,
         };
@@ -189,7 +193,8 @@ impl Explainer<'_> {
                 let chunks = earlier_records
                     .filter(|(_, record)| record.node == node && is_receipt_of(record, "InstallSnapshot"));
                 for (arrival_pos, chunk) in chunks.take(MAX_SHOWN_SNAPSHOT_CHUNKS) {
-                    let text = format!("{node} receives {}'s {}", chunk.peer, format_message(chunk));
+                    let text =
+                        format!("{node} receives {}'s {}", chunk.peer, self.fields.format_message(chunk));
                     self.add_line(Priority::SNAPSHOT_CHUNK, arrival_pos, "", (LineTopic::StepStart, text));
                 }
                 Some((

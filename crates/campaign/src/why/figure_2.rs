@@ -4,7 +4,7 @@
 use crate::recording::indexed_trace::{is_receipt_of, received_kind, sent_kind};
 use crate::text::{format_number, role_name};
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
-use crate::why::format::{format_log_end, format_message, format_millis, format_stacks, format_trigger};
+use crate::why::format::{format_log_end, format_millis, format_stacks};
 use crate::why::priority::Priority;
 use whitewater_check::finding::Finding;
 use whitewater_check::observe::{Kind, Role};
@@ -18,6 +18,7 @@ impl Explainer<'_> {
     /// Blames the step that broke a rule of figure 2. Returns false for any other violation.
     #[expect(clippy::too_many_lines, reason = "a table with one arm for each kind of evidence")]
     pub(super) fn explain_figure_2_violation(&mut self, violation: &Finding) -> bool {
+        let fields = self.fields;
         match *self.recording.evidence(violation.property) {
             [Evidence { at, says: Statement::SentWithoutLeading { term, .. } }] => {
                 self.blame_unelected_sender(at, term)
@@ -41,12 +42,12 @@ impl Explainer<'_> {
                 self.depends_on_clocks = true;
                 self.queue_explanation(ExplainTask::Election(leader, leader_term));
                 self.show_step(heard_at, |node, request| {
-                    format!("{node} answers {leader}'s {}", format_message(request))
+                    format!("{node} answers {leader}'s {}", fields.format_message(request))
                 });
                 self.blame_event(at, "§5.2", |node, event| {
                     format!(
                         "{node} starts an election for term {term}{}, only {} after hearing from its leader",
-                        format_trigger(event),
+                        fields.format_trigger(event),
                         format_millis(after)
                     )
                 });
@@ -82,7 +83,7 @@ impl Explainer<'_> {
                 self.blame_event(at, "§5.3", |node, event| {
                     format!(
                         "{node} acknowledges index {index} to {leader}{}, although {leader}'s log does not have the entry that {node} has there",
-                        format_trigger(event)
+                        fields.format_trigger(event)
                     )
                 });
             }
@@ -109,14 +110,14 @@ impl Explainer<'_> {
                 self.blame_event(at, "§5.1", |node, request| {
                     format!(
                         "{node} accepts {leader}'s {}, although it is in term {term}",
-                        format_message(request)
+                        fields.format_message(request)
                     )
                 });
             }
             [Evidence { at, says: Statement::StoodAsLeader { term } }] => {
                 self.queue_explanation(ExplainTask::Election(at.node, term - 1));
                 self.blame_event(at, "§5.2", |node, event| {
-                    let trigger = format_trigger(event);
+                    let trigger = fields.format_trigger(event);
                     format!("{node} starts an election for term {term}{trigger}, although it leads and its followers answer")
                 });
             }
@@ -125,7 +126,7 @@ impl Explainer<'_> {
                 self.blame_event(at, "§5.3", |node, event| {
                     format!(
                         "{node} sends {to} an AppendEntries with prevLogIndex {index}{}, although its log ends at index {last}",
-                        format_trigger(event)
+                        fields.format_trigger(event)
                     )
                 });
             }
@@ -217,7 +218,7 @@ impl Explainer<'_> {
         let text = format!(
             "{} sends {} to {}, but nothing to {}, which has answered all of its requests",
             silent_at.node,
-            format_message(message),
+            self.fields.format_message(message),
             message.peer,
             timeout.node
         );
@@ -286,7 +287,7 @@ impl Explainer<'_> {
         };
         let text = format!(
             "{node} {append}sends {} to {}, although it does not lead that term; it was a {} in term {}{remedy}",
-            format_message(message),
+            self.fields.format_message(message),
             message.peer,
             role_name(state.role),
             state.term

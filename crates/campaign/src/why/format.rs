@@ -2,6 +2,7 @@
 
 use crate::recording::indexed_trace::is_positive_reply;
 use crate::text::pluralize;
+use crate::why::message_fields::{Message, ReportedFields};
 use std::cmp::Ordering;
 use std::fmt::Display;
 use whitewater_check::membership::Membership;
@@ -9,7 +10,6 @@ use whitewater_check::observe::Kind;
 use whitewater_check::types::{Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::text::{format_duration, nodes_in_mask};
 use whitewater_sim::admin_requests::AdminEvent;
-use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::{Record, RecordKind};
 
 pub(super) const NANOS_PER_MILLI: Nanos = 1_000_000;
@@ -86,6 +86,11 @@ pub(super) fn format_optional_entry(index: Index, log_entry: Option<Entry>) -> S
     log_entry.map_or_else(|| format!("no entry {index}"), |log_entry| format_entry(index, log_entry))
 }
 
+/// Formats a snapshot like `snapshot at index 5`, or only `snapshot` if its index is unknown.
+pub(super) fn format_snapshot(last_index: Option<Index>) -> String {
+    last_index.map_or_else(|| "snapshot".to_owned(), |index| format!("snapshot at index {index}"))
+}
+
 /// Describes the end of a log, as `ends at entry 5 (term 2)` or `is empty`. The caller supplies the
 /// subject of the sentence.
 pub(super) fn format_log_end((index, term): (Index, Term)) -> String {
@@ -111,48 +116,56 @@ pub(super) fn message_name(record: &Record) -> String {
     kind.map_or("message".to_owned(), |kind| kind.name().to_owned())
 }
 
-/// Formats the message in a trace record with the message's fields, such as `AppendEntries (term 2,
-/// entries 3-4)`.
-pub(super) fn format_message(record: &Record) -> String {
-    let (term, last_index) = (record.term, record.event().log_index());
-    let fields_text = match record.event().payload() {
-        // The trace saturates an index that has wrapped around.
-        Some(Payload::AppendEntries { prev_log_index: u32::MAX, .. }) => {
-            ", prevLogIndex out of range".to_owned()
-        }
-        Some(Payload::AppendEntries { entries: 0, .. }) => {
-            return format!("heartbeat (term {term}, prevLogIndex {last_index})");
-        }
-        Some(Payload::AppendEntries { prev_log_index, .. }) => {
-            format!(", {}", format_entry_range(Index::from(prev_log_index) + 1, last_index))
-        }
-        // An index of 0 may mean that the system under test does not expose the index, so print no index.
-        Some(Payload::AppendEntriesReply { success: Some(true), match_index: 0 }) => {
-            return format!("ack (term {term})");
-        }
-        Some(Payload::AppendEntriesReply { success: Some(true), .. }) => {
-            return format!("ack (term {term}, index {last_index})");
-        }
-        Some(Payload::InstallSnapshot { piece: 0, .. }) => format!(", index {last_index}"),
-        Some(Payload::InstallSnapshot { piece: chunk_number, .. }) => {
-            format!(", index {last_index}, chunk {chunk_number}")
-        }
-        _ if is_positive_reply(record) => ", granted".to_owned(),
-        _ => record.granted().map_or("", |_| ", rejected").to_owned(),
-    };
-    format!("{} (term {term}{fields_text})", message_name(record))
-}
+impl ReportedFields {
+    /// Formats the message in a trace record with its known fields, such as `AppendEntries (term 2, entries 3-4)`.
+    pub(super) fn format_message(self, record: &Record) -> String {
+        let term = record.term;
+        let labelled = |label: &str, value: Option<u64>| {
+            value.map_or_else(String::new, |value| format!(", {label} {value}"))
+        };
+        let fields_text = match self.read(record) {
+            // The trace saturates an index that has wrapped around.
+            Message::AppendEntries { prev_index: Some(index), .. } if index == Index::from(u32::MAX) => {
+                ", prevLogIndex out of range".to_owned()
+            }
+            Message::AppendEntries { prev_index, count: Some(0) } => {
+                return format!("heartbeat (term {term}{})", labelled("prevLogIndex", prev_index));
+            }
+            Message::AppendEntries { prev_index: Some(index), count: Some(count) } => {
+                format!(", {}", format_entry_range(index + 1, index + count))
+            }
+            Message::AppendEntries { prev_index: None, count: Some(count) } => {
+                format!(", {}", pluralize(count, "entry"))
+            }
+            Message::AppendEntries { prev_index, count: None } => labelled("prevLogIndex", prev_index),
+            Message::Reply { acknowledged } if is_positive_reply(record) => {
+                return format!(
+                    "ack (term {term}{})",
+                    labelled("index", acknowledged.filter(|index| *index > 0))
+                );
+            }
+            Message::InstallSnapshot { last_index, chunk } => {
+                labelled("index", last_index) + &labelled("chunk", chunk.map(u64::from))
+            }
+            Message::Reply { .. } | Message::Custom { .. } | Message::Other => {
+                let rejection = record.granted().map_or("", |_| ", rejected");
+                if is_positive_reply(record) { ", granted" } else { rejection }.to_owned()
+            }
+        };
+        format!("{} (term {term}{fields_text})", message_name(record))
+    }
 
-/// Returns a clause that names the event that triggered a step, such as ` on n2's RequestVote (term
-/// 3)`. Returns an empty string for routine local events, such as an interval timer or a completed
-/// fsync.
-pub(super) fn format_trigger(event: &Record) -> String {
-    match (format_admin_request(event), event.what) {
-        (Some(request), _) => format!(" when {request}"),
-        (None, RecordKind::Received(_)) => format!(" on {}'s {}", event.peer, format_message(event)),
-        (None, RecordKind::ElectionTimeout) => " on an election timeout".to_owned(),
-        (None, RecordKind::Started) => " at startup".to_owned(),
-        _ => String::new(),
+    /// Returns a clause that names the event that triggered a step, such as ` on n2's RequestVote (term
+    /// 3)`. Returns an empty string for routine local events, such as an interval timer or a completed
+    /// fsync.
+    pub(super) fn format_trigger(self, event: &Record) -> String {
+        match (format_admin_request(event), event.what) {
+            (Some(request), _) => format!(" when {request}"),
+            (None, RecordKind::Received(_)) => format!(" on {}'s {}", event.peer, self.format_message(event)),
+            (None, RecordKind::ElectionTimeout) => " on an election timeout".to_owned(),
+            (None, RecordKind::Started) => " at startup".to_owned(),
+            _ => String::new(),
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::facts::Fact::{Before, Does};
 use crate::why::facts::{Act, State, say};
-use crate::why::format::{format_trigger, join_list};
+use crate::why::format::join_list;
 use crate::why::priority::Priority;
 use whitewater_check::types::NodeId;
 use whitewater_sim::decoded::TraceEvent;
@@ -40,7 +40,7 @@ impl Explainer<'_> {
         let text = say!(
             "{node} writes {}{}, and a crash interrupts the step; {}",
             list_writes(&writes),
-            format_trigger(event),
+            self.fields.format_trigger(event),
             self.describe_surviving_writes(&writes, crash_pos)
         );
         self.add_line(Priority::LAST_WRITE, pos, "", text.stating(Does(Act::Record(RecordKind::Crashed))));

@@ -4,9 +4,7 @@
 use crate::recording::indexed_trace::received_kind;
 use crate::text::role_name;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
-use crate::why::format::{
-    format_log_end, format_millis, format_nodes, format_quorum_shortfall, format_trigger,
-};
+use crate::why::format::{format_log_end, format_millis, format_nodes, format_quorum_shortfall};
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
 use whitewater_check::finding::Finding;
@@ -92,7 +90,7 @@ impl Explainer<'_> {
         self.recording
             .trace()
             .step_start(at.step)
-            .map_or_else(String::new, |(_, event)| format_trigger(event))
+            .map_or_else(String::new, |(_, event)| self.fields.format_trigger(event))
     }
 
     /// Returns a bitmask of the peers from which a node received messages between its steps `from_step` and

@@ -1,7 +1,6 @@
 //! Explains a node that breaks its system's claim to detect an empty or outdated disk.
 
 use crate::why::explainer::{Explainer, LineTopic};
-use crate::why::format::{format_message, format_trigger};
 use crate::why::priority::Priority;
 use whitewater_check::finding::Finding;
 use whitewater_check::statement::{Evidence, Statement};
@@ -15,7 +14,7 @@ impl Explainer<'_> {
     pub(super) fn explain_broken_detection_claim(&mut self, violation: &Finding) -> bool {
         let evidence = self.recording.evidence(violation.property);
         let Some((pos, event)) = self.recording.trace().step_start(violation.at.step) else { return false };
-        let (node, trigger) = (event.node, format_trigger(event));
+        let (node, trigger) = (event.node, self.fields.format_trigger(event));
         let describe = |item: &Evidence| describe_broken_claim(node, item.says, &trigger);
         let Some(text) = evidence.iter().find_map(describe) else { return false };
         for item in evidence {
@@ -25,7 +24,7 @@ impl Explainer<'_> {
                 let text = format!(
                     "{} receives {peer}'s {}, sent after changes that {peer}'s backup lacks",
                     item.at.node,
-                    format_message(message)
+                    self.fields.format_message(message)
                 );
                 self.add_line(Priority::VIOLATION_CONTEXT, witness_pos, "", (LineTopic::Other, text));
             }

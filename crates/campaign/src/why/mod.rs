@@ -30,8 +30,8 @@
 //!
 //! `roots` chooses the first events to explain, and `explainer` follows their causes. `invariants`
 //! adds violated protocol invariants. `line_selection` picks and orders the lines, including the
-//! relevant faults from `faults`, `network` and `forced_events`. `reported_fields` detects which message fields the
-//! system under test omits, and `quorums` applies the quorum sizes that the system declares.
+//! relevant faults from `faults`, `network` and `forced_events`. `message_fields` reads the fields
+//! that the system reports, and `quorums` applies the quorum sizes that the system declares.
 //! `window` deals with a recording that has only a part of its run.
 //! `format` turns values into text. `priority` ranks the kinds of lines. `facts` has the reasons and counts that
 //! lines state, and verifies them.
@@ -56,6 +56,7 @@ mod liveness;
 mod log_positions;
 mod lost_state;
 mod membership;
+mod message_fields;
 mod network;
 mod partial_writes;
 mod persistence;
@@ -64,7 +65,6 @@ mod priority;
 mod quorums;
 mod reads;
 mod replication;
-mod reported_fields;
 mod roots;
 mod snapshot_writes;
 mod snapshots;
@@ -104,13 +104,21 @@ pub(crate) fn build_explanation(recording: &Recording, verdict: &Verdict) -> (Ex
     explainer.run_explain_tasks();
     explainer.finish_explanation();
     let lacks_contents = explainer.lacks_contents.get();
-    let mut lines = explainer
-        .select_lines(MAX_LINES - recording.kit_choices.len() - usize::from(recording.omitted.is_some()));
+    let mut notices = recording.kit_choices.clone();
+    let missing_fields = Vec::from_iter(explainer.fields.missing());
+    if !missing_fields.is_empty() && !explainer.has_blamed_step() {
+        notices.push(format!(
+            "the run shows no {}; report that to have more steps checked",
+            missing_fields.join(" or ")
+        ));
+    }
+    let mut lines =
+        explainer.select_lines(MAX_LINES - notices.len() - usize::from(recording.omitted.is_some()));
     window::add_notice(&mut lines, recording, verdict);
     if !lines.is_empty() {
         let at = At { time: 0, step: 0, node: NodeId(0) };
-        let line = |text: &String| Line { at, text: text.clone(), section: "".into(), broken: false };
-        lines.splice(..0, recording.kit_choices.iter().map(line));
+        let line = |text| Line { at, text, section: "".into(), broken: false };
+        lines.splice(..0, notices.into_iter().map(line));
     }
     (Explanation { lines, needs: None }, lacks_contents)
 }

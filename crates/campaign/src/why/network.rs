@@ -2,9 +2,7 @@
 
 use crate::recording::indexed_trace::{begins_step, received_kind};
 use crate::why::explainer::{Explainer, LineTopic, RankedLine};
-use crate::why::format::{
-    format_message, format_millis, format_node_list, format_nodes, join_list, message_name,
-};
+use crate::why::format::{format_millis, format_node_list, format_nodes, join_list, message_name};
 use crate::why::priority::Priority;
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::observe::Role;
@@ -137,7 +135,7 @@ impl Explainer<'_> {
             let text = match positions.len() {
                 1 => format!(
                     "{sender}'s {} to {receiver_names} is {fault_text}",
-                    format_message(first_message)
+                    self.fields.format_message(first_message)
                 ),
                 message_count => format!(
                     "{sender}'s messages to {receiver_names} are {fault_text} ({message_count} messages)"

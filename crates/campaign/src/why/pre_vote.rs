@@ -2,7 +2,7 @@
 
 use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, is_send_of};
 use crate::why::explainer::{Explainer, LineTopic};
-use crate::why::format::{candidate_name, format_millis, format_trigger};
+use crate::why::format::{candidate_name, format_millis};
 use crate::why::priority::Priority;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{NodeId, Term};
@@ -23,7 +23,7 @@ impl Explainer<'_> {
     pub(super) fn explain_election_start(&mut self, node: NodeId, term: Term) {
         let Some(pos) = self.election_start_pos(node, term) else { return };
         let event = self.record_at(pos);
-        let text = format!("{node} starts an election for term {term}{}", format_trigger(event));
+        let text = format!("{node} starts an election for term {term}{}", self.fields.format_trigger(event));
         if is_receipt_of(event, "TimeoutNow") {
             self.add_line(Priority::ELECTION_AFTER_TRANSFER, pos, "thesis §3.10", (LineTopic::Vote, text));
             self.recording
@@ -71,7 +71,7 @@ impl Explainer<'_> {
         let text = format!(
             "{node} erases {vote_text} from disk{}; this is its first write since step {}, so it may have \
              cleared the vote there",
-            format_trigger(event),
+            self.fields.format_trigger(event),
             pre_vote_record.step
         );
         self.add_line(Priority::POSSIBLY_ERASED_VOTE, pos, "§5.2", (LineTopic::Vote, text));
@@ -90,6 +90,24 @@ impl Explainer<'_> {
         last_contact.map(|(pos, _)| pos)
     }
 
+    /// Shows the first step between two trace positions that moved `node` to a later term, and so ended its pre-vote.
+    fn show_term_change(&mut self, node: NodeId, pre_vote_pos: usize, end_pos: usize) {
+        let recording = self.recording;
+        let start = recording.moment_before(pre_vote_pos);
+        let old_term = recording.state(node, start).term;
+        let change = recording.history(node).first_moment_where(start, |state| state.term > old_term);
+        if let Some(time_point) = change.filter(|time_point| *time_point <= recording.moment_before(end_pos))
+        {
+            let text = format!(
+                "{node} enters term {}{}, which ends its pre-vote for term {}",
+                recording.state(node, time_point).term,
+                self.describe_trigger(node, time_point),
+                old_term + 1
+            );
+            self.add_step_line(Priority::VIOLATION_CONTEXT, node, time_point, "", (LineTopic::Vote, text));
+        }
+    }
+
     /// Checks the step at trace position `pos`, which starts an election for `term`. If the election
     /// rests on a pre-vote that the node should have abandoned on hearing from its leader again, blames
     /// the step and returns true.
@@ -105,6 +123,7 @@ impl Explainer<'_> {
             "thesis §9.6",
             (LineTopic::Vote, format!("{node} starts a pre-vote")),
         );
+        self.show_term_change(node, start_pos, pos);
         let last_contact = self.last_leader_contact_pos(node, term.saturating_sub(1), pos);
         let Some(leader_message_pos) =
             last_contact.filter(|leader_message_pos| *leader_message_pos > start_pos)
@@ -117,7 +136,7 @@ impl Explainer<'_> {
         let text = format!(
             "{node} starts an election for term {term}{}, {} after last hearing from {peer}, which ended \
              its pre-vote",
-            format_trigger(event),
+            self.fields.format_trigger(event),
             format_millis(event.time - contact_time)
         );
         self.blame_record(pos, "thesis §9.6", (LineTopic::Vote, text));

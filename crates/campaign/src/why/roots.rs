@@ -4,7 +4,7 @@
 use crate::recording::Moment;
 use crate::recording::indexed_trace::is_sent;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
-use crate::why::format::{format_admin_request, format_entry_with_command, format_message, format_trigger};
+use crate::why::format::{format_admin_request, format_entry_with_command};
 use crate::why::liveness::slow_progress::advise_longer_deadline;
 use crate::why::priority::Priority;
 use crate::why::window::has_start;
@@ -323,6 +323,9 @@ impl Explainer<'_> {
     fn explain_log_matching(&mut self, evidence: &[Evidence]) {
         let [first_evidence, second_evidence] = evidence else { return };
         let Statement::Holds { index, .. } = first_evidence.says else { return };
+        for evidence_item in evidence {
+            self.check_unfinished_append(evidence_item.at.step);
+        }
         let node_and_time_point =
             |evidence_item: &Evidence| (evidence_item.at.node, self.evidence_time_point(evidence_item));
         let (log_a, log_b) = (node_and_time_point(first_evidence), node_and_time_point(second_evidence));
@@ -468,8 +471,8 @@ impl Explainer<'_> {
             if self.lines_of_step(event.cause).next().is_none() {
                 let cause_event =
                     trace.step_start(event.cause).filter(|(pos, _)| trace.send_pos(*pos).is_none());
-                let trigger_text =
-                    cause_event.map_or_else(String::new, |(_, cause_event)| format_trigger(cause_event));
+                let trigger_text = cause_event
+                    .map_or_else(String::new, |(_, cause_event)| self.fields.format_trigger(cause_event));
                 self.add_line(
                     Priority::CAUSAL_CHAIN_MESSAGE,
                     send_pos,
@@ -479,7 +482,7 @@ impl Explainer<'_> {
                         format!(
                             "{} sends {} to {}{trigger_text}",
                             event.peer,
-                            format_message(event),
+                            self.fields.format_message(event),
                             event.node
                         ),
                     ),
@@ -496,7 +499,7 @@ impl Explainer<'_> {
             (Some(request), ..) => format!("{node} is {request}"),
             (_, Some(request), _) => format!("{node} receives client request {request}"),
             (.., RecordKind::Received(_)) => {
-                format!("{node} receives {} from {}", format_message(event), event.peer)
+                format!("{node} receives {} from {}", self.fields.format_message(event), event.peer)
             }
             (.., RecordKind::Started) => self.describe_startup(pos),
             (.., RecordKind::ElectionTimeout) => format!("{node}'s election timer fires"),

@@ -55,11 +55,12 @@ impl<'a> Explainer<'a> {
         let is_foreign_state =
             state_index > self.applied_index_between(node, start_pos, pos, &[RecordKind::Applied]);
         let arrival = arrival.map(|pos| (pos, self.record_at(pos))).filter(|(_, message)| {
-            let is_sent_index = [index, state_index].contains(&message.event().log_index());
+            let is_sent_index =
+                self.fields.read(message).last_index().map(|sent| [index, state_index].contains(&sent));
             if message.step == step {
-                is_sent_index || is_foreign_state
+                is_sent_index == Some(true) || is_foreign_state
             } else {
-                is_sent_index && is_foreign_state
+                is_sent_index != Some(false) && is_foreign_state
             }
         });
         Some(SnapshotWrite { pos, node, step, index, term: last_term.into(), arrival })
@@ -119,9 +120,9 @@ impl<'a> Explainer<'a> {
 
     fn check_stored_index(&mut self, write: &SnapshotWrite<'_>) -> bool {
         let Some((_, message)) = write.arrival else { return false };
-        let (sender, sent_index) = (message.peer, message.event().log_index());
-        // Index 0 means that the message does not expose its index.
-        let is_wrong = sent_index != 0 && sent_index != write.index;
+        let Some(sent_index) = self.fields.read(message).last_index() else { return false };
+        let sender = message.peer;
+        let is_wrong = sent_index != write.index;
         if is_wrong {
             let text = say!("{}, although {sender} sent index {sent_index}", write.describe());
             self.blame_record(write.pos, "figure 13", (LineTopic::Snapshot, text));

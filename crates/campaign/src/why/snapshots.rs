@@ -5,13 +5,14 @@ use crate::recording::Moment;
 use crate::recording::indexed_trace::{is_sent, received_kind, sent_kind};
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::facts::say;
-use crate::why::format::{format_entry, format_optional_entry, join_list};
+use crate::why::format::{format_entry, format_optional_entry, format_snapshot, join_list};
+use crate::why::message_fields::Message;
 use crate::why::priority::Priority;
 use crate::why::window::has_start;
 use std::collections::BTreeSet;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 use whitewater_sim::admin_requests::AdminEvent;
-use whitewater_sim::decoded::{Payload, TraceEvent};
+use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{Record, RecordKind};
 
 /// Returns true if the record sends a reply that reports how many snapshot chunks have arrived.
@@ -30,7 +31,8 @@ impl Explainer<'_> {
         pos: usize,
     ) {
         let record = &self.recording.trace().records()[pos];
-        let (leader, term, last_index) = (record.peer, Term::from(record.term), record.event().log_index());
+        let (leader, term) = (record.peer, Term::from(record.term));
+        let last_index = self.installed_index(record, time_point);
         self.check_snapshot_term(node, pos, time_point);
         if index > last_index {
             return self.blame_undiscarded_entries(node, index, entry, time_point, pos);
@@ -43,6 +45,12 @@ impl Explainer<'_> {
             self.queue_explanation(ExplainTask::EntryOrigin(leader, index, send_time_point));
         }
         self.queue_explanation(ExplainTask::SnapshotRestore(node, last_index, time_point));
+    }
+
+    /// The last index of the snapshot that a node installed from `message`, in the step that ended at `time_point`.
+    fn installed_index(&self, message: &Record, time_point: Moment) -> Index {
+        let sent_index = self.fields.read(message).last_index();
+        sent_index.unwrap_or_else(|| self.recording.state(message.node, time_point).covered)
     }
 
     /// Blames a node that installed a snapshot sent in an earlier term. The node must ignore such a
@@ -73,14 +81,21 @@ impl Explainer<'_> {
         pos: usize,
     ) {
         let record = &self.recording.trace().records()[pos];
-        let (leader, last_index) = (record.peer, record.event().log_index());
+        let leader = record.peer;
+        let last_index = self.installed_index(record, time_point);
         let entry_before = self.recording.entry(node, last_index, time_point.saturating_sub(1));
         let entry_after = self.recording.entry(node, last_index, time_point);
+        // A program's log is known from its writes, unless it reports the one in its memory.
+        let disk_clause = if self.recording.is_of_program {
+            "; the disk keeps entries that memory drops, until a write removes them"
+        } else {
+            ""
+        };
         let text = (
             LineTopic::Snapshot,
             format!(
                 "{node} installs {leader}'s snapshot and keeps {} after it, although the \
-                 snapshot ends at {} and its log had {}",
+                 snapshot ends at {} and its log had {}{disk_clause}",
                 format_entry(index, entry),
                 format_optional_entry(last_index, entry_after),
                 format_optional_entry(last_index, entry_before)
@@ -100,7 +115,8 @@ impl Explainer<'_> {
     ) {
         let recording = self.recording;
         let record = &recording.trace().records()[pos];
-        let (leader, last_index) = (record.peer, record.event().log_index());
+        let leader = record.peer;
+        let last_index = self.installed_index(record, time_point);
         self.check_snapshot_term(node, pos, time_point);
         let previous_time_point = time_point.saturating_sub(1);
         let action_text = format!(
@@ -228,9 +244,12 @@ impl Explainer<'_> {
                 && snapshot_state_index(record) != index
         };
         // If the node stored another index than the one that was sent, the sender's label is not at fault.
-        let sent_index = self.record_at(arrival_pos).event().log_index();
-        let send_pos =
-            self.recording.trace().send_pos(arrival_pos).filter(|_| [0, index].contains(&sent_index));
+        let sent_index = self.fields.read(self.record_at(arrival_pos)).last_index();
+        let send_pos = self
+            .recording
+            .trace()
+            .send_pos(arrival_pos)
+            .filter(|_| sent_index.is_none_or(|sent| sent == index));
         match (self.records(0, pos).any(|(_, record)| has_wrong_state(record)), send_pos) {
             (true, _) => self.explain_snapshot_origin(sender, index, pos),
             (false, Some(send_pos)) if self.last_applied_before(sender, send_pos) == applied_index => {
@@ -286,10 +305,8 @@ impl Explainer<'_> {
         last_chunk_pos: usize,
     ) -> Option<(NodeId, BTreeSet<u32>)> {
         let is_on_node = |record: &Record| record.node == node;
-        let chunk_number_of = |record: &Record| match (record.what, record.event().payload()) {
-            (RecordKind::Received(_), Some(Payload::InstallSnapshot { piece: chunk_number @ 1.., .. })) => {
-                Some(chunk_number)
-            }
+        let chunk_number_of = |record: &Record| match (record.what, self.fields.read(record)) {
+            (RecordKind::Received(_), Message::InstallSnapshot { chunk, .. }) => chunk,
             _ => None,
         };
         chunk_number_of(self.record_at(last_chunk_pos))?;
@@ -299,7 +316,7 @@ impl Explainer<'_> {
         let start_pos = start_record.map_or(0, |(pos, _)| pos);
         let mut chunks = self
             .records(start_pos, last_chunk_pos)
-            .filter(|(_, record)| is_on_node(record) && record.event().log_index() == index)
+            .filter(|(_, record)| is_on_node(record) && self.fields.read(record).last_index() == Some(index))
             .filter_map(|(_, record)| Some((record.peer, chunk_number_of(record)?)))
             .peekable();
         let (sender, _) = *chunks.peek()?;
@@ -319,23 +336,20 @@ impl Explainer<'_> {
         let last_send =
             self.records(0, usize::MAX).rfind(|(_, record)| is_sent_between(record, leader, peer));
         let Some((pos, send_record)) = last_send else { return };
-        let Some(Payload::InstallSnapshot { last_index, piece: chunk_number }) =
-            send_record.event().payload()
-        else {
-            return;
-        };
+        let Message::InstallSnapshot { last_index, chunk } = self.fields.read(send_record) else { return };
+        let snapshot = format_snapshot(last_index);
         let replies = self
             .records(0, pos)
             .filter(|(_, record)| is_sent_between(record, peer, leader) && is_chunk_reply(record));
-        let received_chunk_count = replies.rev().find_map(|(_, reply)| match reply.event().payload() {
-            Some(Payload::Other { index, count: chunk_count }) if index == last_index => Some(chunk_count),
-            _ => None,
+        let received_chunk_count = replies.rev().find_map(|(_, reply)| {
+            let Message::Custom { index, count } = self.fields.read(reply) else { return None };
+            (index? == last_index?).then_some(count)
         });
-        match received_chunk_count.filter(|received_chunk_count| received_chunk_count + 1 < chunk_number) {
-            Some(received_chunk_count) => {
+        match received_chunk_count.zip(chunk).filter(|(received, chunk)| received + 1 < *chunk) {
+            Some((received_chunk_count, chunk_number)) => {
                 self.add_restart_line(peer, pos);
                 let text = format!(
-                    "{leader} sends {peer} chunk {chunk_number} of its snapshot at index {last_index}, \
+                    "{leader} sends {peer} chunk {chunk_number} of its {snapshot}, \
                  although {peer} reported having {received_chunk_count} chunks"
                 );
                 self.blame_record(pos, "figure 13", text);
@@ -345,7 +359,7 @@ impl Explainer<'_> {
                     Priority::SNAPSHOT_SENT,
                     pos,
                     "§7",
-                    format!("{leader} sends {peer} its snapshot at index {last_index}"),
+                    format!("{leader} sends {peer} its {snapshot}"),
                 );
             }
         }

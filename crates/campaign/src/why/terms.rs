@@ -5,7 +5,6 @@ use crate::recording::Moment;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::facts::Fact::{After, Before, Does};
 use crate::why::facts::{Act, State, say};
-use crate::why::format::format_trigger;
 use whitewater_check::types::{NodeId, Term};
 use whitewater_sim::trace::{DiskState, RecordKind};
 
@@ -39,7 +38,9 @@ impl Explainer<'_> {
                     return self.check_persisted_term_decrease(node, state_before.term, pos);
                 }
                 Some((_, RecordKind::Started)) => (" at startup".to_owned(), "figure 2"),
-                _ => (event.map_or_else(String::new, |(_, record)| format_trigger(record)), "§5.1"),
+                _ => {
+                    (event.map_or_else(String::new, |(_, record)| self.fields.format_trigger(record)), "§5.1")
+                }
             };
             let text = format!(
                 "{node} lowers its term from {} to {}{trigger_text}",
@@ -75,7 +76,8 @@ impl Explainer<'_> {
             }
         }
         let Some((pos, step, term, higher_term)) = overwrite else { return false };
-        let trigger = self.recording.trace().step_start(step).map(|(_, event)| format_trigger(event));
+        let trigger =
+            self.recording.trace().step_start(step).map(|(_, event)| self.fields.format_trigger(event));
         let text =
             say!("{node} persists term {term} after term {higher_term}{}", trigger.unwrap_or_default());
         self.blame_record(pos, "§5.1", text.stating(Does(Act::Record(RecordKind::Wrote))));

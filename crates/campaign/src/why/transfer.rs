@@ -3,7 +3,7 @@
 
 use crate::recording::indexed_trace::{is_receipt_of, is_send_of};
 use crate::why::explainer::{Explainer, LineTopic};
-use crate::why::format::{format_log_end, format_trigger, is_voter_in};
+use crate::why::format::{format_log_end, is_voter_in};
 use crate::why::priority::Priority;
 use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
@@ -172,10 +172,11 @@ impl Explainer<'_> {
             return self.blame_record(
                 arrival_pos,
                 TRANSFER_THESIS_SECTION,
-                format!("{target} starts {started_text}{}", format_trigger(timeout_now)),
+                format!("{target} starts {started_text}{}", self.fields.format_trigger(timeout_now)),
             );
         }
-        let text = format!("{target} starts an election for term {term}{}", format_trigger(timeout_now));
+        let text =
+            format!("{target} starts an election for term {term}{}", self.fields.format_trigger(timeout_now));
         self.add_line(
             Priority::STUCK_TRANSFER_CONTEXT,
             arrival_pos,
@@ -195,7 +196,7 @@ impl Explainer<'_> {
             let text = format!(
                 "{} stays with its leader{}: the request is not marked as a transfer, or the mark is ignored",
                 record.node,
-                format_trigger(record)
+                self.fields.format_trigger(record)
             );
             self.blame_record(pos, TRANSFER_THESIS_SECTION, text);
         }

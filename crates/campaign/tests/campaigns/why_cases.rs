@@ -64,6 +64,30 @@ const EXPLANATION_CASES: &[ExplanationCase] = &[
         forbidden_phrases: &["beyond its commitIndex"],
     },
     ExplanationCase {
+        name: "the run ends during the fsync of a copy's entries",
+        bug: Some("appends-blindly"),
+        schedule_json: r#""nodes": 2, "run_for": "27ms", "settle": false,
+            "disk": { "sync": "3ms", "crash_leaves": "all" }, "timeline": [
+            { "at": "0s", "do": { "duplicate": { "kind": "append_entries", "nth": 1, "takes": "8ms" } } },
+            { "at": "9ms", "do": { "timeout": { "node": "n1" } } },
+            { "at": "26ms", "do": { "request": { "node": "n1" } } } ]"#,
+        required_phrases: &[
+            "n2 writes entry 2 on n1's AppendEntries (term 1, entry 1), which ends at index 1 breaks",
+        ],
+        forbidden_phrases: &["as leader breaks"],
+    },
+    ExplanationCase {
+        name: "a follower stays behind on a link with spare capacity",
+        bug: Some("next-index-stuck"),
+        schedule_json: r#""nodes": 3, "run_for": "1s", "capacity": { "link_rate": "10MiB/s" },
+            "clients": [{ "count": 1, "every": "50ms" }], "timeline": [
+            { "at": "10ms", "do": { "timeout": { "node": "n1" } } },
+            { "at": "100ms", "do": { "crash": { "node": "n3" } }, "for": "800ms" },
+            { "at": "800ms", "do": { "timeout": { "node": "n2" } } } ]"#,
+        required_phrases: &["instead of lowering nextIndex breaks §5.3"],
+        forbidden_phrases: &["(copy "],
+    },
+    ExplanationCase {
         name: "a message comes twice",
         bug: Some("appends-blindly"),
         schedule_json: r#""nodes": 3, "run_for": "200ms", "timeline": [

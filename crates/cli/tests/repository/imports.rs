@@ -3,6 +3,7 @@
 //! may not import from each other at all.
 
 use crate::REPO_ROOT;
+use crate::sources::{matching_lines, rust_files};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -233,4 +234,14 @@ fn import_cycle_between_nested_modules_is_detected() {
     };
     assert!(["use crate::a::b::y::Y;", "use crate::a::{d, b};", "super::b::f()"].into_iter().all(has_cycle));
     assert!(!["use crate::a::A;", "use crate::b::B;"].into_iter().any(has_cycle));
+}
+
+/// `Payload` has 0 for a field that the system omits.
+#[test]
+fn explanations_read_message_fields_in_one_place() {
+    let mut files = rust_files();
+    files.retain(|(path, _)| path.starts_with("campaign/src/why/") && !path.ends_with("/message_fields.rs"));
+    let reads =
+        files.iter().flat_map(|(path, text)| matching_lines(path, text, |line| line.contains("Payload")));
+    assert_eq!(Vec::from_iter(reads), [""; 0]);
 }

@@ -207,6 +207,11 @@ pub(crate) fn message_text(message: TracedMessage) -> String {
         Payload::RequestVoteReply { granted: Some(true) } => ", granted".to_owned(),
         Payload::RequestVoteReply { granted: Some(false) } => ", rejected".to_owned(),
         Payload::RequestVoteReply { .. } => String::new(),
+        // An index of 0 may also mean that the system did not report one, so do not print it.
+        Payload::AppendEntries { prev_log_index: 0, entries: 0 }
+        | Payload::InstallSnapshot { last_index: 0, piece: 0 } => String::new(),
+        Payload::InstallSnapshot { last_index: 0, piece: chunk_number } => format!(", chunk {chunk_number}"),
+        Payload::AppendEntries { prev_log_index: 0, entries } => format!(", {}", format_entry_count(entries)),
         Payload::AppendEntries { prev_log_index, entries: 0 } => {
             format!(", heartbeat after index {prev_log_index}")
         }
@@ -214,7 +219,6 @@ pub(crate) fn message_text(message: TracedMessage) -> String {
             format!(", {} after index {prev_log_index}", format_entry_count(entry_total))
         }
         Payload::AppendEntriesReply { success: Some(false), .. } => ", rejected".to_owned(),
-        // A match index of 0 may also mean that the system did not report one, so do not print it.
         Payload::AppendEntriesReply { match_index: 0, .. } => ", accepted".to_owned(),
         Payload::AppendEntriesReply { match_index, .. } => format!(", matchIndex {match_index}"),
         Payload::InstallSnapshot { last_index, piece: 0 } => format!(", last index {last_index}"),

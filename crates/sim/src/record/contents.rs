@@ -4,7 +4,7 @@
 //! a run keeps the full data only if the run's observer requests it.
 
 use crate::contract_types::HardState;
-use whitewater_check::observe::{Kind, MessageInfo};
+use whitewater_check::observe::MessageInfo;
 use whitewater_check::types::{Entry, Index, Term};
 
 #[doc(hidden)]
@@ -33,7 +33,7 @@ pub(crate) struct TraceAttachments {
     contents: Option<Vec<RecordContent>>,
     /// The log position in each message that an observed run has handled, with the step that handled it.
     pub(crate) log_positions: Vec<(u32, Index, Term)>,
-    /// The same for the leaderCommit of an AppendEntries, and the index that a reply acknowledges.
+    /// The same for the leaderCommit of an AppendEntries or a heartbeat, and the index that a reply acknowledges.
     pub(crate) stated_indexes: Vec<(u32, u32)>,
 }
 
@@ -45,7 +45,8 @@ impl TraceAttachments {
 
     #[cold]
     pub(crate) fn attach_fields(&mut self, step: u32, info: &MessageInfo, position: Option<(Index, Term)>) {
-        let stated = if info.kind == Kind::AppendEntries { info.commit_index } else { info.acknowledged };
+        let is_from_leader = matches!(info.kind.standard_name(), "AppendEntries" | "Heartbeat");
+        let stated = if is_from_leader { info.commit_index } else { info.acknowledged };
         self.stated_indexes.extend(stated.map(|index| (step, u32::try_from(index).unwrap_or(u32::MAX))));
         self.log_positions.extend(position.map(|(index, term)| (step, index, term)));
     }

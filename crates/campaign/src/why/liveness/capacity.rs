@@ -2,9 +2,11 @@
 //! totals. No step is blamed, because no single one breaks a rule.
 
 use crate::why::explainer::Explainer;
+use crate::why::format::format_snapshot;
+use crate::why::message_fields::Message;
 use crate::why::priority::Priority;
 use std::collections::BTreeMap;
-use whitewater_check::observe::{Kind, Role};
+use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
 use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{Record, RecordKind};
@@ -19,11 +21,16 @@ impl Explainer<'_> {
         // The positions at which each chunk, or each batch with the same first entry, was sent.
         let mut sends: BTreeMap<_, Vec<usize>> = BTreeMap::new();
         for (pos, record) in self.records(since_pos, usize::MAX).filter(|(_, record)| record.peer == node) {
-            if let RecordKind::Sent(kind) | RecordKind::Lost(kind) = record.what
-                && (kind == Kind::InstallSnapshot || kind == Kind::AppendEntries && record.b > 0)
+            let message = self.fields.read(record);
+            let data = if let Message::InstallSnapshot { last_index, chunk } = message {
+                last_index.map(|index| (index, Some(chunk)))
+            } else {
+                message.entries().map(|entries| (entries.start, None))
+            };
+            if let Some((index, chunk)) = data
+                && matches!(record.what, RecordKind::Sent(_) | RecordKind::Lost(_))
             {
-                let chunk = (kind == Kind::InstallSnapshot).then_some(record.b);
-                sends.entry((record.node, record.a, chunk)).or_default().push(pos);
+                sends.entry((record.node, index, chunk)).or_default().push(pos);
             }
         }
         let most_sends = sends
@@ -58,11 +65,13 @@ impl Explainer<'_> {
     }
 
     fn show_send(&mut self, pos: usize, count: usize) {
-        let &Record { node, peer, what, a: index, b: chunk, .. } = self.record_at(pos);
-        let data = match (what.message(), chunk) {
-            (Some(Kind::InstallSnapshot), 0) => format!("its snapshot at index {index}"),
-            (Some(Kind::InstallSnapshot), _) => format!("chunk {chunk} of its snapshot at index {index}"),
-            _ => format!("the entries after index {index}"),
+        let &Record { node, peer, .. } = self.record_at(pos);
+        let message = self.fields.read(self.record_at(pos));
+        let data = if let Message::InstallSnapshot { last_index, chunk } = message {
+            let part = chunk.map_or_else(String::new, |chunk| format!("chunk {chunk} of "));
+            format!("{part}its {}", format_snapshot(last_index))
+        } else {
+            format!("the entries after index {}", message.prev_index().expect("only known data is counted"))
         };
         let repeat = if count > 1 { format!(" (copy {count})") } else { String::new() };
         self.add_line(Priority::STUCK_REQUEST, pos, "", format!("{node} sends {peer} {data}{repeat}"));

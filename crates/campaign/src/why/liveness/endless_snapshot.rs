@@ -1,12 +1,11 @@
 //! Explains a snapshot transfer that never finishes (figure 13).
 
-use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of};
+use crate::recording::indexed_trace::is_receipt_of;
 use crate::why::explainer::Explainer;
-use crate::why::format::{format_message, format_trigger};
 use crate::why::liveness::duration::MIN_FAILED_ATTEMPTS;
+use crate::why::message_fields::Message;
 use std::collections::BTreeMap;
-use whitewater_check::types::{NodeId, Term};
-use whitewater_sim::decoded::Payload;
+use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {
@@ -87,15 +86,15 @@ impl Explainer<'_> {
         let leader = record.peer;
         let send_pos = trace.send_pos(second_pos)?;
         let ((snapshot_index, chunk_number), (next_snapshot_index, next_chunk_number)) =
-            (chunk_id(record)?, chunk_id(self.record_at(second_pos))?);
+            (self.chunk_id(record)?, self.chunk_id(self.record_at(second_pos))?);
         let is_installed = self.recording.state(node, self.recording.moment_before(second_pos)).commit_index
-            >= u64::from(snapshot_index);
+            >= snapshot_index;
         // The follower must reject a chunk from an earlier term.
         if Term::from(record.term) < self.recording.state(node, self.recording.moment_before(first_pos)).term
         {
             return None;
         }
-        let next_chunk_text = format_message(self.record_at(send_pos));
+        let next_chunk_text = self.fields.format_message(self.record_at(send_pos));
         if next_snapshot_index != snapshot_index {
             let text = format!(
                 "{leader} sends {node} {next_chunk_text}, abandoning its unfinished snapshot at index {snapshot_index}"
@@ -105,7 +104,7 @@ impl Explainer<'_> {
             let has_responded = self.records(trace.send_pos(first_pos)?, send_pos).any(|(_, reply)| {
                 (reply.node, reply.peer) == (leader, node)
                     && matches!(reply.what, RecordKind::Received(_))
-                    && !matches!(reply.event().payload(), Some(Payload::Other { index: 1.., count: 0 }))
+                    && !matches!(self.fields.read(reply), Message::Custom { index: Some(_), count: 0 })
                     && trace
                         .step_start(reply.cause)
                         .is_some_and(|(_, event)| is_receipt_of(event, "InstallSnapshot"))
@@ -117,29 +116,29 @@ impl Explainer<'_> {
             (reply.node, reply.cause) == (leader, record.step)
                 && matches!(reply.what, RecordKind::Received(_))
         })?;
-        let is_accepted = match reply.event().payload() {
-            Some(Payload::Other { count: received_count, .. }) => received_count >= chunk_number,
-            _ => is_positive_reply(reply) && reply.event().log_index() >= u64::from(snapshot_index),
+        let is_accepted = if let Message::Custom { count: received_count, .. } = self.fields.read(reply) {
+            received_count >= chunk_number
+        } else {
+            reply.granted()? && self.fields.read(reply).last_index()? >= snapshot_index
         };
         (next_chunk_number <= chunk_number).then(|| match is_accepted {
             true => (
                 arrival_pos,
                 format!(
                     "{leader} does not advance{}: it next sends {next_chunk_text}",
-                    format_trigger(reply)
+                    self.fields.format_trigger(reply)
                 ),
             ),
-            false => {
-                (first_pos, format!("{node} does not acknowledge {leader}'s {}", format_message(record)))
-            }
+            false => (
+                first_pos,
+                format!("{node} does not acknowledge {leader}'s {}", self.fields.format_message(record)),
+            ),
         })
     }
-}
 
-/// The snapshot index and the chunk number of an InstallSnapshot.
-fn chunk_id(record: &Record) -> Option<(u32, u32)> {
-    let Payload::InstallSnapshot { last_index, piece: chunk_number } = record.event().payload()? else {
-        return None;
-    };
-    Some((last_index, chunk_number))
+    /// The snapshot index and the chunk number of an InstallSnapshot. A whole snapshot has number 0.
+    fn chunk_id(&self, record: &Record) -> Option<(Index, u32)> {
+        let Message::InstallSnapshot { last_index, chunk } = self.fields.read(record) else { return None };
+        Some((last_index?, chunk.unwrap_or(0)))
+    }
 }

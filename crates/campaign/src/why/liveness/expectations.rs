@@ -54,7 +54,7 @@ impl Explainer<'_> {
                 && self.recording.omitted.is_none()
             {
                 let end_pos = self.measurement_end_pos();
-                let text = describe_traffic(&self.recording.trace().records()[..=end_pos]);
+                let text = describe_traffic(self.fields, &self.recording.trace().records()[..=end_pos]);
                 self.add_line(Priority::UNMET_EXPECTATION, end_pos, "", (LineTopic::FinalState, text));
             }
         }

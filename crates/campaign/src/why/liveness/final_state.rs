@@ -5,7 +5,7 @@ use crate::recording::indexed_trace::{is_sent, received_kind};
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::facts::Fact::{AtEnd, Does, NeverSince};
 use crate::why::facts::{Act, State, say};
-use crate::why::format::{format_message, format_stacks, is_voter_in};
+use crate::why::format::{format_stacks, is_voter_in};
 use crate::why::priority::Priority;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
@@ -152,10 +152,13 @@ impl Explainer<'_> {
         let reply = self
             .records(pos, usize::MAX)
             .find(|(_, record)| (record.node, record.peer) == (node, leader) && is_sent(record));
-        let text = say!("{node} receives {leader}'s {}, the last message from it", format_message(message));
+        let text = say!(
+            "{node} receives {leader}'s {}, the last message from it",
+            self.fields.format_message(message)
+        );
         let text = match reply {
             Some((_, reply)) => {
-                say!("{}, and then sends it {}", text, format_message(reply))
+                say!("{}, and then sends it {}", text, self.fields.format_message(reply))
             }
             None => {
                 say!("{}, and sends it nothing more", text).stating(NeverSince(Act::SendsTo(leader), pos))

@@ -5,7 +5,7 @@ use crate::recording::Recording;
 use crate::recording::indexed_trace::{is_reply_kind, received_kind};
 use crate::why::format::format_millis;
 use whitewater_check::types::Nanos;
-use whitewater_sim::trace::Record;
+use whitewater_sim::trace::{Record, RecordKind};
 
 /// The time since its request, if the reply that arrives at trace position `pos` came later than a heartbeat interval.
 pub(super) fn lateness(recording: &Recording, pos: usize) -> Option<Nanos> {
@@ -26,8 +26,15 @@ pub(super) fn timeout_clause(recording: &Recording, pos: usize) -> Option<String
     for later in (pos..records.len()).filter(|later| kind_of(&records[*later]) == kind_of(&records[pos])) {
         shortest = shortest.min(lateness(recording, later)?);
     }
+    // A node that commits on a reply that is just as late does not abandon its calls that early.
+    let node = records[pos].node;
+    let commits = records.iter().filter(|record| (record.node, record.what) == (node, RecordKind::Committed));
+    let mut replies = commits.filter_map(|commit| recording.trace().step_start(commit.step));
+    if replies.any(|(reply_pos, _)| lateness(recording, reply_pos) >= Some(shortest)) {
+        return None;
+    }
     Some(format!(
-        "its call may have timed out: the last such replies from {} take at least {}, more than a heartbeat interval ({})",
+        "if it makes calls, they may have timed out: the last such replies from {} take at least {}, more than a heartbeat interval ({})",
         records[pos].peer,
         format_millis(shortest),
         format_millis(recording.heartbeat)

@@ -3,7 +3,6 @@
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::facts::Fact::{Before, Deposed, Does, Nth};
 use crate::why::facts::{Act, State, say};
-use crate::why::format::format_trigger;
 use crate::why::priority::Priority;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -91,7 +90,7 @@ impl Explainer<'_> {
         let trigger = if event.what == RecordKind::Interval {
             " on its timer".to_owned()
         } else {
-            format_trigger(event)
+            self.fields.format_trigger(event)
         };
         let text = say!("{node} stops leading term {}{trigger}", Before(State::Term(led_term)))
             .stating(Before(State::Role(Role::Leader)));

@@ -2,7 +2,7 @@
 //! request they serve, so the explanation follows the request as far as the trace does, and blames no step.
 
 use crate::why::explainer::{Explainer, LineTopic};
-use crate::why::format::{format_trigger, message_name};
+use crate::why::format::message_name;
 use crate::why::priority::Priority;
 use whitewater_check::finding::Finding;
 use whitewater_check::observe::Role;
@@ -63,7 +63,7 @@ impl Explainer<'_> {
         for (later_pos, record) in later_records {
             let Some(other) = record.event().request() else { continue };
             let event = self.recording.trace().step_start(record.step);
-            let trigger_text = event.map_or_else(String::new, |(_, event)| format_trigger(event));
+            let trigger_text = event.map_or_else(String::new, |(_, event)| self.fields.format_trigger(event));
             if record.what == RecordKind::Replied {
                 self.add_line(
                     Priority::CLIENT_REPLY,

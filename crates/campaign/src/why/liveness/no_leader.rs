@@ -5,7 +5,7 @@ use crate::recording::indexed_trace::{is_send_of, received_kind, sent_kind};
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::facts::Fact::{After, Does, Meanwhile, NeverSince, NoLeader, Nth};
 use crate::why::facts::{Act, Sentence, State, say};
-use crate::why::format::{format_nodes, format_trigger, is_voter_in};
+use crate::why::format::{format_nodes, is_voter_in};
 use crate::why::priority::Priority;
 use std::collections::BTreeSet;
 use whitewater_check::membership::Membership;
@@ -229,7 +229,7 @@ impl Explainer<'_> {
         };
         let text = say!(
             "{node} resets its election timer{}, although it {}{count_clause}",
-            format_trigger(event),
+            self.fields.format_trigger(event),
             reason
         );
         self.blame_step(node, time_point, "§5.2", text);

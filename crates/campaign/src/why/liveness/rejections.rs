@@ -11,7 +11,6 @@ use crate::why::priority::Priority;
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Index, NodeId, Term};
-use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
 /// A leader counts as stuck once a follower has rejected the same log index this many times. A few
@@ -85,16 +84,16 @@ impl Explainer<'_> {
     }
 
     /// The prevLogIndex of the request whose rejection arrives at trace position `pos`.
-    fn rejected_index(&self, pos: usize) -> Index {
+    fn rejected_index(&self, pos: usize) -> Option<Index> {
         let rejection = self.record_at(pos);
-        let request = self.recording.trace().step_start(rejection.cause).map(|(_, request)| request);
-        match request
-            .filter(|request| request.peer == rejection.node)
-            .and_then(|request| request.event().payload())
-        {
-            Some(Payload::AppendEntries { prev_log_index, .. }) => prev_log_index.into(),
+        match self.recording.trace().step_start(rejection.cause) {
+            Some((_, request))
+                if request.peer == rejection.node && is_receipt_of(request, "AppendEntries") =>
+            {
+                self.fields.read(request).prev_index()
+            }
             // The follower replied in a later step, so only the reply itself can tell.
-            _ => rejection.event().log_index(),
+            _ => self.fields.read(rejection).last_index(),
         }
     }
 
@@ -110,21 +109,21 @@ impl Explainer<'_> {
                 .any(|(_, record)| record.peer == node && is_send_of(record, "AppendEntries"))
         };
         let mut rejected_indexes = BTreeSet::new();
-        let repeats =
-            rejections.iter().copied().filter(|pos| !rejected_indexes.insert(self.rejected_index(*pos)));
-        let retries = Vec::from_iter(repeats.filter(causes_retry));
+        let rejected = rejections.iter().filter_map(|pos| Some((*pos, self.rejected_index(*pos)?)));
+        let repeats = rejected.filter(|(_, index)| !rejected_indexes.insert(*index));
+        let retries = Vec::from_iter(repeats.filter(|(pos, _)| causes_retry(pos)));
         // A leader that always sends the same index has failed to lower nextIndex.
         if rejected_indexes.len() == 1
             || retries.len() < (rejections.len() / 2).max(MIN_REJECTIONS_WHEN_STUCK as usize)
         {
             return false;
         }
+        let (pos, index) = retries[0];
         let text = format!(
-            "{leader} retries on {node}'s second rejection of prevLogIndex {}; each rejection causes a retry, so duplicates multiply ({} such retries)",
-            self.rejected_index(retries[0]),
+            "{leader} retries on {node}'s second rejection of prevLogIndex {index}; each rejection causes a retry, so duplicates multiply ({} such retries)",
             retries.len()
         );
-        self.blame_record(retries[0], "§5.3", text);
+        self.blame_record(pos, "§5.3", text);
         true
     }
 
@@ -151,17 +150,14 @@ impl Explainer<'_> {
         else {
             return;
         };
-        let Some(Payload::AppendEntries { prev_log_index: prev_index, .. }) = request.event().payload()
-        else {
-            return;
-        };
+        let Some(prev_index) = self.fields.read(request).prev_index() else { return };
         let rejected_index = |pos: usize| self.rejected_index(pos);
         let last_index = rejected_index(positions[positions.len() - 1]);
         let repeats =
             Vec::from_iter(positions.iter().copied().filter(|pos| rejected_index(*pos) == last_index));
         let rejection_count = repeats.len() as u32;
         if state.role != Role::Leader
-            || Index::from(prev_index) < rejected_index(pos)
+            || Some(prev_index) < rejected_index(pos)
             || rejection_count < MIN_REJECTIONS_WHEN_STUCK
         {
             return;
@@ -170,7 +166,7 @@ impl Explainer<'_> {
             .acked_indexes(leader, state.term, last_time_point)
             .into_iter()
             .find(|(peer, _)| *peer == node);
-        if let Some((_, index)) = follower_ack.filter(|(_, index)| *index >= Index::from(prev_index)) {
+        if let Some((_, index)) = follower_ack.filter(|(_, index)| *index >= prev_index) {
             let text = format!(
                 "{leader} keeps nextIndex for {node} above index {index}, which {node} acked earlier"
             );
@@ -201,7 +197,9 @@ impl Explainer<'_> {
         if self.check_unacked_match_index(leader, node) {
             return self.add_line(Priority::RESENT_APPEND_ENTRIES, retry_pos, "§5.3", text);
         }
-        self.blame_repeated_index(repeats[0], (pos, retry_pos), text);
+        // If the rejections do not say which request they answer, it is the one that the leader keeps sending.
+        let rejected_index = self.rejected_index(pos).unwrap_or(prev_index);
+        self.blame_repeated_index(repeats[0], (pos, retry_pos), rejected_index, text);
     }
 
     /// Blames the leader that repeats a rejected prevLogIndex, unless the rejection told it to, or all from
@@ -210,6 +208,7 @@ impl Explainer<'_> {
         &mut self,
         first_pos: usize,
         (rejection_pos, retry_pos): (usize, usize),
+        rejected_index: Index,
         text: String,
     ) {
         if let Some(clause) = timeout_clause(self.recording, first_pos) {
@@ -220,8 +219,7 @@ impl Explainer<'_> {
                 format!("{text}; {clause}"),
             );
         }
-        let (Record { step, peer, .. }, rejected_index) =
-            (*self.record_at(rejection_pos), self.rejected_index(rejection_pos));
+        let Record { step, peer, .. } = *self.record_at(rejection_pos);
         match self.recording.log_position(step).zip(self.recording.trace().send_pos(rejection_pos)) {
             Some(((hint, _), _)) if hint < rejected_index => self.blame_record(retry_pos, "§5.3", text),
             Some(((hint, _), send_pos)) => self.blame_record(

@@ -5,7 +5,7 @@
 use crate::recording::Moment;
 use crate::recording::indexed_trace::is_sent;
 use crate::why::explainer::{Explainer, LineTopic};
-use crate::why::format::{format_log_end, format_trigger, is_voter_in, join_list};
+use crate::why::format::{format_log_end, is_voter_in, join_list};
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
 use whitewater_check::membership::Membership;
@@ -113,7 +113,7 @@ impl Explainer<'_> {
         let trigger_text = recording
             .trace()
             .step_start(record.step)
-            .map(|(_, event)| format_trigger(event))
+            .map(|(_, event)| self.fields.format_trigger(event))
             .unwrap_or_default();
         let text = format!("{node} steps down to follower in term {}{trigger_text}", record.term);
         self.add_line(Priority::REMOVED_LEADER_STEP_DOWN, pos, "", text);

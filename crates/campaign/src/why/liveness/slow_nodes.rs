@@ -8,7 +8,6 @@ use crate::why::explainer::Explainer;
 use crate::why::format::format_millis;
 use crate::why::priority::Priority;
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::RecordKind;
 
 /// The explanation says that a slow follower is falling further behind only if the leader kept
@@ -128,12 +127,7 @@ impl Explainer<'_> {
                 (record.node, record.peer) == (follower, leader)
                     && matches!(record.what, RecordKind::Received(_))
             });
-        let batch_sizes = arrivals.filter_map(|(_, record)| {
-            let Payload::AppendEntries { entries: entry_count @ 1.., .. } = record.event().payload()? else {
-                return None;
-            };
-            Some(u64::from(entry_count))
-        });
+        let batch_sizes = arrivals.filter_map(|(_, record)| self.fields.read(record).entry_count());
         let (batch_count, max_batch_size) = batch_sizes
             .fold((0, 0), |(batch_count, max_batch_size), batch_size| {
                 (batch_count + 1, batch_size.max(max_batch_size))

@@ -3,10 +3,10 @@
 use crate::recording::{Moment, Recording};
 use crate::why::format::format_millis;
 use crate::why::liveness::duration::MIN_FAILED_ATTEMPTS;
+use crate::why::message_fields::{Message, ReportedFields};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{At, NodeId};
 use whitewater_scenario::text::nodes_in_mask;
-use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::RecordKind;
 
 /// Advises a longer deadline if every node that is behind still advanced in the last quarter of the wait that began at
@@ -68,11 +68,11 @@ fn describe_advance(recording: &Recording, node: NodeId, start: Moment, end: Mom
         records.filter(|record| record.node == node && matches!(record.what, RecordKind::Received(_)));
     let mut probes = Vec::new();
     let mut chunks = Vec::new();
-    for payload in arrivals.filter_map(|record| record.event().payload()) {
-        if let Payload::AppendEntries { prev_log_index, .. } = payload {
-            probes.push(prev_log_index);
-        } else if let Payload::InstallSnapshot { piece, .. } = payload {
-            chunks.push(piece);
+    let fields = ReportedFields::detect(recording);
+    for message in arrivals.map(|record| fields.read(record)) {
+        probes.extend(message.prev_index());
+        if let Message::InstallSnapshot { chunk, .. } = message {
+            chunks.extend(chunk);
         }
     }
     // Messages can overtake each other, or go round in a circle, so the halves are compared by their extremes.

@@ -6,7 +6,7 @@ use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, received
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::facts::Fact::{After, AtEnd, Meanwhile, NeverSince};
 use crate::why::facts::{Act, State, say};
-use crate::why::format::{format_message, format_millis, format_nodes, format_trigger, join_list};
+use crate::why::format::{format_millis, format_nodes, join_list};
 use crate::why::liveness::chain::{Chain, Detail, MissingLink};
 use crate::why::liveness::duration::STALL_ELECTION_TIMEOUTS;
 use crate::why::liveness::late_replies::{lateness, timeout_clause};
@@ -71,6 +71,22 @@ impl Explainer<'_> {
             self.explain_stalled_leader(leader, term, stall_start_pos, last_time_point);
             self.report_stuck_nodes(leader, since_pos, last_time_point);
         }
+    }
+
+    /// Looks for a step from `since_pos` on that keeps a leader from replicating or committing. Returns true if it blames one.
+    pub(super) fn check_replication_rules(&mut self, since_pos: usize) -> bool {
+        let earlier_lines = self.lines.clone();
+        self.check_append_rejections(since_pos);
+        if !self.has_blamed_step()
+            && let Some(link) = Chain::new(self, since_pos).first_missing_link()
+        {
+            self.show_missing_link(link);
+        }
+        // Rejections and late replies are normal on a full link.
+        if !self.has_blamed_step() {
+            self.lines = earlier_lines;
+        }
+        self.has_blamed_step()
     }
 
     fn show_missing_link(&mut self, MissingLink { pos, section, topic, text, detail }: MissingLink) {
@@ -376,7 +392,7 @@ impl Explainer<'_> {
             "{node} remains {} in term {}{}",
             After(State::Role(state.role)),
             After(State::Term(state.term)),
-            format_trigger(event)
+            self.fields.format_trigger(event)
         );
         match timeout_clause(recording, pos) {
             Some(clause) => {
@@ -441,16 +457,15 @@ impl Explainer<'_> {
         }
         // The row describes the step that sends the request, so a later reply does not belong in it.
         let earlier_reply = self.last_send((peer, leader), Kind::AppendEntriesReply, pos);
-        let last_ack_clause = earlier_reply.map_or(String::new(), |(_, reply)| match reply.granted() {
+        let last_ack = earlier_reply.filter(|(_, reply)| reply.granted() == Some(true));
+        let last_ack_clause = match last_ack.and_then(|(_, ack)| self.fields.read(&ack).last_index()) {
             // A reply to a heartbeat may carry index 0, which acknowledges no entry.
-            Some(true) if self.are_acks_observable() && reply.event().log_index() > 0 => {
-                format!(" and it last acked index {}", reply.event().log_index())
-            }
+            Some(index @ 1..) if self.are_acks_observable() => format!(" and it last acked index {index}"),
             Some(_) | None => String::new(),
-        });
+        };
         let step_pos = self.recording.trace().step_start(record.step).map_or(pos, |(pos, _)| pos);
         let moment = self.recording.moment_before(step_pos);
-        let message = format_message(&record);
+        let message = self.fields.format_message(&record);
         let text = if self.recording.state(peer, moment).up {
             let log_end = Meanwhile(peer, State::LogEnd(self.recording.last_log_id(peer, moment)));
             say!("{leader} sends its last {message} to {peer}; {peer}'s log {}{last_ack_clause}", log_end)

@@ -37,7 +37,14 @@ impl Explainer<'_> {
                 return true;
             }
             Stall::Capacity | Stall::RepeatedData | Stall::EndlessSnapshots | Stall::BlockedBySlowNode => {
-                self.explain_lack_of_capacity(Stall::from_finding(violation), violation.at.node, since_pos);
+                // A broken rule stalls a cluster whatever its capacity, so that is ruled out first.
+                if !self.check_replication_rules(since_pos) {
+                    self.explain_lack_of_capacity(
+                        Stall::from_finding(violation),
+                        violation.at.node,
+                        since_pos,
+                    );
+                }
                 return true;
             }
             Stall::UnstableLeader => self.blame_resignation(since_pos),
@@ -148,7 +155,7 @@ impl Explainer<'_> {
         let ack = self.records(since_pos, usize::MAX).find(|(pos, record)| {
             (record.node, record.peer, record.granted()) == (leader, peer, Some(true))
                 && is_receipt_of(record, "AppendEntries reply")
-                && record.event().log_index() >= required_index(self.recording.moment_before(*pos))
+                && self.fields.read(record).covers(required_index(self.recording.moment_before(*pos)))
         });
         ack.map(|(pos, _)| pos)
     }

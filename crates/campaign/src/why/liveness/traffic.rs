@@ -3,10 +3,10 @@
 use crate::recording::indexed_trace::is_sent;
 use crate::text::{format_number, pluralize};
 use crate::why::format::{join_list, message_name};
+use crate::why::message_fields::ReportedFields;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use whitewater_scenario::internal::{CapacityMeasure, MeasureName, RunMeasure};
-use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::{Record, RecordKind};
 
 pub(super) fn is_about_traffic(measure: MeasureName) -> bool {
@@ -18,15 +18,13 @@ pub(super) fn is_about_traffic(measure: MeasureName) -> bool {
 }
 
 /// Counts the messages of each kind, most frequent first. The entries show a leader that repeats them.
-pub(super) fn describe_traffic(records: &[Record]) -> String {
+pub(super) fn describe_traffic(fields: ReportedFields, records: &[Record]) -> String {
     let mut counts = BTreeMap::<String, (u64, u64)>::new();
     for record in records.iter().filter(|record| is_sent(record)) {
         let (messages, entries) = counts.entry(message_name(record)).or_default();
         *messages += 1;
-        if let Some(Payload::AppendEntries { entries: count, .. }) =
-            record.event().message().map(|message| message.payload)
-        {
-            *entries += u64::from(count);
+        if let Some(count) = fields.read(record).entry_count() {
+            *entries += count;
         }
     }
     let mut counts = Vec::from_iter(counts);

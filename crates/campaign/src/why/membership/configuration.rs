@@ -5,7 +5,7 @@ use crate::recording::Moment;
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::facts::Fact::{After, Before};
 use crate::why::facts::{State, say};
-use crate::why::format::{format_node_list, format_nodes, format_quorum_shortfall, format_trigger};
+use crate::why::format::{format_node_list, format_nodes, format_quorum_shortfall};
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
 use whitewater_check::membership::Membership;
@@ -253,7 +253,7 @@ impl Explainer<'_> {
                 let text = say!(
                     "{node} deletes {}, the configuration {members},{}; it then uses {}",
                     Before(State::Entry(index, entry)),
-                    format_trigger(event),
+                    self.fields.format_trigger(event),
                     After(State::Members(self.recording.state(node, after).members))
                 );
                 (pos, text)

@@ -4,7 +4,7 @@
 use crate::recording::indexed_trace::{is_sent, received_kind};
 use crate::text::role_name;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
-use crate::why::format::{format_trigger, message_name};
+use crate::why::format::message_name;
 use crate::why::priority::Priority;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
@@ -55,9 +55,7 @@ impl Explainer<'_> {
         self.add_line(Priority::READ_SAFETY_MESSAGE, request_pos, "", (LineTopic::StepStart, request_text));
         // Few systems expose the read index in the leader's reply. If the index is missing, assume the
         // leader's commitIndex at the time of the request.
-        let required_index = Some(self.record_at(reply_pos).event().log_index())
-            .filter(|read_index| *read_index > 0)
-            .unwrap_or(commit_index);
+        let required_index = self.fields.read(self.record_at(reply_pos)).last_index().unwrap_or(commit_index);
         if index < required_index {
             let text = format!(
                 "{text} without waiting to apply index {required_index}, which {leader} had committed"
@@ -125,7 +123,7 @@ impl Explainer<'_> {
             }
             _ => "",
         };
-        format!(" as a {role_text}{}{staleness_clause}", format_trigger(event))
+        format!(" as a {role_text}{}{staleness_clause}", self.fields.format_trigger(event))
     }
 
     /// Returns a clause, such as ` without confirming its leadership with a quorum`, that says why the

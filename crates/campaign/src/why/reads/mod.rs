@@ -9,8 +9,7 @@ mod stuck_read;
 use crate::recording::indexed_trace::received_kind;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{
-    format_message, format_millis, format_nodes, format_ordinal, format_quorum_shortfall, format_trigger,
-    is_voter_in, message_name,
+    format_millis, format_nodes, format_ordinal, format_quorum_shortfall, is_voter_in, message_name,
 };
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
@@ -116,7 +115,7 @@ impl Explainer<'_> {
             if let Some((_, reply)) = event.filter(|_| is_stale_read) {
                 let text = format!(
                     "{text}{}, before a quorum has answered any message sent after the read arrived",
-                    format_trigger(reply)
+                    self.fields.format_trigger(reply)
                 );
                 return self.blame_record(pos, "thesis §6.4", (LineTopic::Read, text));
             }
@@ -142,7 +141,7 @@ impl Explainer<'_> {
             if peer_term > term && is_direct_reply && self.record_at(send_pos).granted() != Some(false) {
                 let text = format!(
                     "{peer} confirms {node} as leader with a {}, although it is in term {peer_term}",
-                    format_message(self.record_at(send_pos))
+                    self.fields.format_message(self.record_at(send_pos))
                 );
                 self.blame_record(send_pos, "§5.1", text);
                 return true;

@@ -2,7 +2,7 @@
 
 use crate::recording::indexed_trace::{is_receipt_of, is_send_of, is_sent};
 use crate::why::explainer::{Explainer, LineTopic};
-use crate::why::format::{format_trigger, message_name};
+use crate::why::format::message_name;
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
 use whitewater_check::observe::Role;
@@ -58,7 +58,7 @@ impl Explainer<'_> {
                 .unwrap_or(pos);
             let text = format!(
                 "{node} does not serve read {read_request}{} or later",
-                format_trigger(self.record_at(reply_arrival_pos))
+                self.fields.format_trigger(self.record_at(reply_arrival_pos))
             );
             return self.blame_record(reply_arrival_pos, READ_INDEX_THESIS_SECTION, text);
         }

@@ -8,11 +8,13 @@
 
 use crate::recording::Moment;
 use crate::why::explainer::{Explainer, LineTopic};
-use crate::why::format::{format_entry, format_entry_with_command, format_message, format_optional_entry};
+use crate::why::format::{
+    format_entry, format_entry_range, format_entry_with_command, format_optional_entry,
+};
 use crate::why::priority::Priority;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Entry, Index, NodeId, Term};
-use whitewater_sim::decoded::Payload;
+use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::RecordKind;
 
 /// An AppendEntries that a node received, with the timing and the reply of the step that handled
@@ -36,9 +38,9 @@ pub(in crate::why) struct ReceivedAppend {
     send_pos: usize,
     /// The trace position at which the message arrived.
     arrival_pos: usize,
-    /// The receiver's reply as `(success, acknowledged index)`. `None` if the step sent no reply or the
-    /// trace lacks these fields.
-    reply: Option<(bool, Index)>,
+    /// The receiver's reply as `(success, acknowledged index)`. `None` if the step sent no reply, or one
+    /// of unknown success.
+    reply: Option<(bool, Option<Index>)>,
 }
 
 /// A broken AppendEntries rule: who broke the rule, the section of the Raft paper that states it,
@@ -81,10 +83,10 @@ impl Explainer<'_> {
     pub(in crate::why) fn append_received_at(&self, pos: usize) -> Option<ReceivedAppend> {
         let trace = self.recording.trace();
         let record = trace.records()[pos];
-        if record.what != RecordKind::Received(Kind::AppendEntries) || !self.trace_has_append_fields() {
+        if record.what != RecordKind::Received(Kind::AppendEntries) {
             return None;
         }
-        let Payload::AppendEntries { prev_log_index, .. } = record.event().payload()? else { return None };
+        let message = self.fields.read(&record);
         let send_pos = trace.send_pos(pos)?;
         let is_append_reply = |kind: RecordKind| kind == RecordKind::Sent(Kind::AppendEntriesReply);
         let reply = trace
@@ -94,15 +96,15 @@ impl Explainer<'_> {
             node: record.node,
             leader: record.peer,
             term: Term::from(record.term),
-            prev_index: Index::from(prev_log_index),
-            last_index: record.event().log_index(),
+            prev_index: message.prev_index()?,
+            last_index: message.last_index()?,
             send_time_point: self.recording.step_end(trace.records()[send_pos].step, record.peer),
             step_end_time_point: self.recording.step_end(record.step, record.node),
             time_point_before_arrival: self.recording.moment_before(pos),
             send_pos,
             arrival_pos: pos,
             reply: reply.and_then(|(_, reply_record)| {
-                Some((reply_record.granted()?, reply_record.event().log_index()))
+                Some((reply_record.granted()?, self.fields.read(reply_record).last_index()))
             }),
         })
     }
@@ -148,10 +150,8 @@ impl Explainer<'_> {
     ) -> bool {
         for time_point in from_time_point..=to_time_point {
             let Some((pos, record)) = self.recording.step_event(node, time_point) else { continue };
-            let last_index = record.event().log_index();
-            let covers_index =
-                record.what == RecordKind::Received(Kind::AppendEntries) && last_index >= index;
-            if let Some(append) = self.append_received_at(pos).filter(|_| covers_index)
+            if self.fields.read(record).covers(index)
+                && let Some(append) = self.append_received_at(pos)
                 && self.check_append_rules(&append)
             {
                 return true;
@@ -180,10 +180,41 @@ impl Explainer<'_> {
         true
     }
 
+    /// Checks the log write of a step that never ended, if that step handled an AppendEntries. Only the write shows what
+    /// such a step did.
+    pub(in crate::why) fn check_unfinished_append(&mut self, step: u32) {
+        let trace = self.recording.trace();
+        let Some(append) = trace.step_start(step).and_then(|(pos, _)| self.append_received_at(pos)) else {
+            return;
+        };
+        let ReceivedAppend { node, last_index, .. } = append;
+        let write = trace.step_records(step).find_map(|(_, record)| {
+            let TraceEvent::Wrote { from: Some(from), entries: count @ 1.., .. } = record.event() else {
+                return None;
+            };
+            Some((Index::from(from), Index::from(from) + Index::from(count) - 1))
+        });
+        let Some((first, last)) = write.filter(|_| self.finished_step_end(step, node).is_none()) else {
+            return;
+        };
+        // A node may write the entries that it already has again, together with the new ones.
+        let old_last_index = self.recording.state(node, append.time_point_before_arrival).last_index;
+        if last > last_index.max(old_last_index) {
+            let text = format!(
+                "{node} writes {} on {}, which ends at index {last_index}",
+                format_entry_range(first, last),
+                self.describe_append(&append)
+            );
+            self.blame_record(append.arrival_pos, "§5.3", (LineTopic::Log, text));
+        } else if last > append.prev_index {
+            self.check_interrupted_append(&append);
+        }
+    }
+
     /// Formats an AppendEntries with its sender and fields, such as `n1's AppendEntries (term 2, entry
     /// 3)`.
     fn describe_append(&self, append: &ReceivedAppend) -> String {
-        format!("{}'s {}", append.leader, format_message(self.record_at(append.arrival_pos)))
+        format!("{}'s {}", append.leader, self.fields.format_message(self.record_at(append.arrival_pos)))
     }
 
     fn find_append_violation(&self, append: &ReceivedAppend) -> Option<RuleViolation> {
@@ -366,8 +397,7 @@ impl Explainer<'_> {
             reply,
             ..
         } = *append;
-        let (_, acked_index) =
-            reply.filter(|(is_accepted, acked_index)| *is_accepted && *acked_index > last_index)?;
+        let (true, Some(acked_index)) = reply? else { return None };
         let differs_from_leader = |i: &Index| {
             let entries_differ = self.recording.entry(node, *i, time_point)
                 != self.recording.entry(leader, *i, send_time_point);

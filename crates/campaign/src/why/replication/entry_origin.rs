@@ -5,10 +5,9 @@ use crate::recording::Moment;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_entry, format_entry_with_command};
 use crate::why::priority::Priority;
-use crate::why::replication::append_entries::ReceivedAppend;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
-use whitewater_check::types::{At, Entry, Index, NodeId};
+use whitewater_check::types::{At, Entry, Index, NodeId, Term};
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::RecordKind;
 
@@ -142,6 +141,10 @@ impl Explainer<'_> {
             self.add_step_line(Priority::RECOVERED_ENTRY, node, time_point, "", (LineTopic::StepStart, text));
         }
         let write_time_point = self.last_entry_write_time_point(node, index, entry, time_point_before_crash);
+        // The log never had the entry between two steps, so the step that the crash interrupted wrote it.
+        if write_time_point.is_none() {
+            self.check_unfinished_append(self.record_at(crash_pos).step);
+        }
         let in_log_at_crash = recording.entry(node, index, time_point_before_crash) == Some(entry);
         let last_in_log_time_point =
             if in_log_at_crash { Some(time_point_before_crash) } else { write_time_point };
@@ -258,12 +261,15 @@ impl Explainer<'_> {
         time_point: Moment,
         pos: usize,
     ) {
-        let Some(append) = self.append_received_at(pos) else { return };
-        self.check_append_rules(&append);
-        let ReceivedAppend { leader, term, last_index, send_time_point, .. } = append;
+        let Some((leader, send_time_point)) = self.sender_and_send_time_point(pos) else { return };
+        let term = Term::from(self.record_at(pos).term);
+        let append = self.append_received_at(pos);
+        if let Some(append) = &append {
+            self.check_append_rules(append);
+        }
         let previous_time_point = time_point.saturating_sub(1);
         let old_entry = self.recording.entry(node, index, previous_time_point);
-        if index > last_index {
+        if append.map_or(old_entry == Some(entry), |append| index > append.last_index) {
             return if old_entry == Some(entry) {
                 self.queue_explanation(ExplainTask::EntryOrigin(node, index, previous_time_point))
             };

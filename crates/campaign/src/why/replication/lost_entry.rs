@@ -6,9 +6,8 @@ use crate::recording::Moment;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_entry, format_optional_entry};
 use crate::why::priority::Priority;
-use crate::why::replication::append_entries::ReceivedAppend;
 use whitewater_check::observe::{Kind, Role};
-use whitewater_check::types::{Entry, Index, NodeId};
+use whitewater_check::types::{Entry, Index, NodeId, Term};
 use whitewater_sim::trace::{DiskState, RecordKind};
 
 impl Explainer<'_> {
@@ -80,8 +79,8 @@ impl Explainer<'_> {
         time_point: Moment,
         pos: usize,
     ) {
-        let Some(append) = self.append_received_at(pos) else { return };
-        let ReceivedAppend { leader, term, send_time_point, .. } = append;
+        let Some((leader, send_time_point)) = self.sender_and_send_time_point(pos) else { return };
+        let term = Term::from(self.record_at(pos).term);
         let state_before = self.recording.state(node, time_point.saturating_sub(1));
         if state_before.role == Role::Leader && state_before.term == term {
             let text = (
@@ -93,7 +92,9 @@ impl Explainer<'_> {
             );
             return self.blame_step(node, time_point, "§5.3", text);
         }
-        self.check_append_rules(&append);
+        if let Some(append) = self.append_received_at(pos) {
+            self.check_append_rules(&append);
+        }
         let text = match self.recording.entry(node, index, time_point) {
             Some(new_entry) => {
                 format!(

@@ -3,7 +3,6 @@
 use crate::recording::Moment;
 use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, is_sent};
 use crate::why::explainer::{Explainer, LineTopic};
-use crate::why::format::format_message;
 use crate::why::priority::Priority;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
@@ -43,7 +42,7 @@ impl Explainer<'_> {
             (record.node, record.peer) == (leader, peer)
                 && is_receipt_of(record, "AppendEntries reply")
                 && is_positive_reply(record)
-                && record.event().log_index() >= index
+                && self.fields.read(record).covers(index)
         });
         ack.map(|(pos, _)| pos)
     }
@@ -116,7 +115,7 @@ impl Explainer<'_> {
         } else {
             let text = format!(
                 "{leader} receives {peer}'s {}, sent before its disk was replaced",
-                format_message(self.record_at(ack_pos))
+                self.fields.format_message(self.record_at(ack_pos))
             );
             self.add_line(Priority::LOST_NODE_STATE, ack_pos, "", (LineTopic::StepStart, text));
         }

@@ -6,7 +6,7 @@ use crate::recording::indexed_trace::is_receipt_of;
 use crate::recording::node_history::NodeState;
 use crate::why::facts::Fact::NeverSince;
 use crate::why::facts::{Act, say};
-use crate::why::format::{format_log_end, format_message, format_nodes};
+use crate::why::format::{format_log_end, format_nodes};
 use crate::why::quorums::QuorumKind;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Command, Index, NodeId, Term};
@@ -130,7 +130,7 @@ impl Chain<'_> {
         let could_commit = |pos, request: &Record| {
             is_receipt_of(request, "AppendEntries")
                 && (request.peer, Term::from(request.term)) == (leader, term)
-                && request.event().log_index() > commit_index
+                && self.run.fields.read(request).covers(commit_index + 1)
                 && recording.state(peer, recording.moment_before(pos)).commit_index == commit_index
                 && commit_when_sent(pos) > Some(commit_index)
                 && recording
@@ -146,11 +146,11 @@ impl Chain<'_> {
         };
         let pos = [Some(true), Some(false), None].into_iter().find_map(first_with)?;
         let request = self.run.record_at(pos);
-        let message = format_message(request);
+        let message = self.run.fields.format_message(request);
         let committed = commit_when_sent(pos)?;
         Some(match recording.stated_index(request.step) {
             Some(stated) if stated > commit_index => {
-                let due = stated.min(request.event().log_index());
+                let due = stated.min(self.run.fields.read(request).last_index()?);
                 let text = format!(
                     "{peer} accepts {leader}'s {message} with leaderCommit {stated}, but keeps commitIndex {commit_index}; it must advance it to {due}"
                 );

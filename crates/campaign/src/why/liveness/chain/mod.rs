@@ -89,6 +89,7 @@ impl<'a> Chain<'a> {
             Link::Node(Self::pre_votes),
             Link::Node(Self::vote_requests),
             Link::Node(Self::heartbeats),
+            Link::Pair(Self::later_term),
             Link::Pair(Self::entries_sent),
             Link::Pair(Self::acknowledgement),
             Link::Pair(Self::match_index),

@@ -5,12 +5,12 @@ use crate::recording::indexed_trace::{is_receipt_of, is_reply_kind, is_sent};
 use crate::why::explainer::LineTopic;
 use crate::why::facts::Fact::{AtEnd, NeverSince};
 use crate::why::facts::{Act, State, say};
-use crate::why::format::{format_entry_range, format_message, format_millis};
+use crate::why::format::{format_entry_range, format_millis};
 use crate::why::liveness::duration::STALL_ELECTION_TIMEOUTS;
+use crate::why::message_fields::Message;
 use std::ops::Range;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId, Term};
-use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::{Record, RecordKind};
 
 impl Chain<'_> {
@@ -115,21 +115,18 @@ impl Chain<'_> {
         let start_pos = self.elected_pos(leader);
         let is_to_peer = |record: &Record| is_sent(record) && (record.node, record.peer) == (leader, peer);
         let last_data = self.run.records(start_pos, usize::MAX).rfind(|(_, record)| {
-            let payload = record.event().payload();
             is_to_peer(record)
                 && matches!(
-                    payload,
-                    Some(Payload::AppendEntries { entries: 1.., .. } | Payload::InstallSnapshot { .. })
+                    self.run.fields.read(record),
+                    Message::AppendEntries { count: None | Some(1..), .. } | Message::InstallSnapshot { .. }
                 )
         });
         let peer_last_index = recording.state(peer, self.end).last_index;
         let mut records = self.run.records(last_data.map_or(start_pos, |(pos, _)| pos + 1), usize::MAX);
         let idle_heartbeat = records.find(|(pos, record)| {
-            let Some(Payload::AppendEntries { prev_log_index, .. }) = record.event().payload() else {
-                return false;
-            };
+            let Some(prev_index) = self.run.fields.read(record).prev_index() else { return false };
             let last_index = || recording.state(leader, recording.moment_before(*pos)).last_index;
-            is_to_peer(record) && peer_last_index.max(Index::from(prev_log_index)) < last_index()
+            is_to_peer(record) && peer_last_index.max(prev_index) < last_index()
         });
         let (pos, _) = idle_heartbeat?;
         // A leader that hears nothing from a follower may rightly wait for it.
@@ -153,7 +150,8 @@ impl Chain<'_> {
                 record.node == peer && matches!(record.what, RecordKind::Received(_)) && is_arrival(pos)
             });
             let fate = if is_received { "receives" } else { "never receives" };
-            let text = format!("{leader} sends {} to {peer}, which {fate} it", format_message(data));
+            let text =
+                format!("{leader} sends {} to {peer}, which {fate} it", self.run.fields.format_message(data));
             return Some(link.with(Detail::Earlier(data_pos, text)));
         }
         Some(link)
@@ -171,7 +169,8 @@ impl Chain<'_> {
         let answers_entries = |arrival_pos| {
             let request = self.recording.trace().step_start(self.run.record_at(arrival_pos).cause);
             request.is_some_and(|(pos, request)| {
-                entries_of(request).is_some_and(|sent| sent.start == entries.start) && is_durable(pos)
+                self.run.fields.read(request).entries().is_some_and(|sent| sent.start == entries.start)
+                    && is_durable(pos)
             })
         };
         let &(arrival_pos, index) = acks.iter().find(|(pos, _)| answers_entries(*pos))?;
@@ -188,7 +187,9 @@ impl Chain<'_> {
         let (pos, entries) = self.repeated_entries(leader, peer)?;
         let (ack_pos, index) = self.acks(leader, peer, pos).find(|(_, index)| *index >= entries.start)?;
         let is_resend = |_, record: &Record| {
-            (is_sent(record) && record.peer == peer).then(|| entries_of(record))?.map(|_| true)
+            (is_sent(record) && record.peer == peer)
+                .then(|| self.run.fields.read(record).entries())?
+                .map(|_| true)
         };
         self.first_lasting_miss(leader, ack_pos, &is_resend)?;
         let text = format!(
@@ -211,8 +212,9 @@ impl Chain<'_> {
         for &(pos, index) in &acks {
             let mut effects = self.recording.trace().step_records(self.run.record_at(pos).step);
             if index <= highest
-                && effects
-                    .any(|(_, record)| record.peer == peer && is_sent(record) && entries_of(record).is_some())
+                && effects.any(|(_, record)| {
+                    record.peer == peer && is_sent(record) && self.run.fields.read(record).entries().is_some()
+                })
             {
                 repeats.push(pos);
             }
@@ -222,7 +224,7 @@ impl Chain<'_> {
             self.run.first_of_sustained_failures(&repeats).filter(|_| repeats.len() > acks.len() / 2)?;
         let text = format!(
             "{leader} sends entries on {peer}'s repeated {}; each ack causes a request, so duplicates multiply ({} such requests)",
-            format_message(self.run.record_at(pos)),
+            self.run.fields.format_message(self.run.record_at(pos)),
             repeats.len()
         );
         Some(MissingLink::new(pos, "§5.3", text))
@@ -231,8 +233,9 @@ impl Chain<'_> {
     /// If the leader has long begun all entries for `peer` at one index, returns the first such message and its entries.
     fn repeated_entries(&self, leader: NodeId, peer: NodeId) -> Option<(usize, Range<Index>)> {
         let since = self.elected_pos(leader).max(self.since);
-        let sent_entries =
-            |record: &Record| (record.peer == peer && is_sent(record)).then(|| entries_of(record))?;
+        let sent_entries = |record: &Record| {
+            (record.peer == peer && is_sent(record)).then(|| self.run.fields.read(record).entries())?
+        };
         let last = self.records_of(leader, since).rev().find_map(|(_, record)| sent_entries(record))?;
         let pos = self.first_lasting_miss(leader, since, &|_, record| {
             Some(sent_entries(record)?.start == last.start)
@@ -253,13 +256,4 @@ impl Chain<'_> {
 
 fn is_request(record: &Record) -> bool {
     is_sent(record) && record.what.message().is_some_and(|kind| !is_reply_kind(kind))
-}
-
-/// The indexes of the entries in a message, if it has any.
-fn entries_of(record: &Record) -> Option<Range<Index>> {
-    let Payload::AppendEntries { prev_log_index, entries: count @ 1.. } = record.event().payload()? else {
-        return None;
-    };
-    let first = Index::from(prev_log_index) + 1;
-    Some(first..first + Index::from(count))
 }

@@ -1,8 +1,8 @@
 //! The links that every request has: it carries its sender's term, and it gets a reply.
 
 use super::{Chain, Detail, MissingLink};
-use crate::recording::indexed_trace::{is_receipt_of, is_send_of, is_sent};
-use crate::why::format::{format_message, format_millis, format_nodes, message_name};
+use crate::recording::indexed_trace::{is_receipt_of, is_reply_kind, is_send_of, is_sent};
+use crate::why::format::{format_millis, format_nodes, message_name};
 use std::collections::BTreeMap;
 use whitewater_check::types::{NodeId, Term};
 use whitewater_sim::trace::{Record, RecordKind};
@@ -92,7 +92,7 @@ impl Chain<'_> {
                 let decision = format!(
                     "{node} replies neither to {}'s {} nor to later ones",
                     request.peer,
-                    format_message(request)
+                    self.run.fields.format_message(request)
                 );
                 let text = format!("{decision}{}", self.run.unknown_sender_clause(first_pos));
                 return Some(match rpc_name {
@@ -106,6 +106,27 @@ impl Chain<'_> {
             }
         }
         None
+    }
+
+    /// Finds a node in a later term that keeps ignoring its leader, which so never learns of that term (§5.1).
+    pub(super) fn later_term(&self, leader: NodeId, peer: NodeId) -> Option<MissingLink> {
+        let own_term = |pos: usize| self.recording.state(peer, self.recording.moment_before(pos)).term;
+        let pos = self.first_lasting_miss(peer, self.since, &|pos, record| {
+            if record.peer != leader {
+                None
+            } else if is_sent(record) && record.what.message().is_some_and(is_reply_kind) {
+                Some(false)
+            } else {
+                (is_receipt_of(record, "AppendEntries") || is_receipt_of(record, "Heartbeat"))
+                    .then(|| Term::from(record.term) < own_term(pos))
+            }
+        })?;
+        let text = format!(
+            "{peer} is in term {}, but rejects neither {leader}'s {} nor later ones; a rejection would tell {leader} of that term",
+            own_term(pos),
+            self.run.fields.format_message(self.run.record_at(pos))
+        );
+        Some(MissingLink::new(pos, "§5.1", text))
     }
 
     fn are_writes_synced(&self, node: NodeId, pos: usize) -> bool {
