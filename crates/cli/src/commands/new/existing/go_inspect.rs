@@ -27,19 +27,91 @@ const MAX_DEPTH: usize = 2;
 struct Field<'a> {
     path: String,
     type_name: &'a str,
+    /// The structs on the path that can be nil, the outermost first.
+    pointers: Vec<Pointer<'a>>,
 }
 
-impl Field<'_> {
+#[derive(Clone)]
+struct Pointer<'a> {
+    path: String,
+    target_type: &'a str,
+}
+
+/// An expression, and the conditions under which it does not panic.
+struct Value {
+    code: String,
+    guards: Vec<String>,
+}
+
+impl Value {
+    fn map(self, change: impl FnOnce(String) -> String) -> Self {
+        Self { code: change(self.code), ..self }
+    }
+
+    fn assign_to(&self, name: &str) -> String {
+        let assignment = format!("v.{name} = {}", self.code);
+        if self.guards.is_empty() {
+            return assignment;
+        }
+        format!("if {} {{\n\t\t\t\t{assignment}\n\t\t\t}}", self.guards.join(" && "))
+    }
+}
+
+impl<'a> Field<'a> {
+    fn child(&self, child: &Self) -> Self {
+        let mut pointers = self.pointers.clone();
+        if let Some(target_type) = self.type_name.strip_prefix('*') {
+            pointers.push(Pointer { path: self.path.clone(), target_type });
+        }
+        Self { path: format!("{}.{}", self.path, child.path), type_name: child.type_name, pointers }
+    }
+
     fn depth(&self) -> usize {
         self.path.matches('.').count()
     }
 
-    fn value(&self) -> String {
-        format!("rf.{}{}", self.path, if self.type_name.contains("atomic.") { ".Load()" } else { "" })
+    /// Returns false for a field that only has the name of a number, such as a channel `commit`.
+    fn may_be_integer(&self) -> bool {
+        let type_name = self.type_name.trim_start_matches('*');
+        let others = ["chan", "func", "map", "struct", "interface", "any", "bool", "string", "sync", ""];
+        !others.contains(&identifier(type_name))
     }
 
-    fn integer(&self) -> String {
-        if self.type_name == "int" { self.value() } else { format!("int({})", self.value()) }
+    /// The field as it is, which the kits accept for a node's name even if it is a pointer.
+    fn raw_value(&self) -> Value {
+        if self.type_name.contains("atomic.") {
+            return self.value();
+        }
+        Value { code: format!("rf.{}", self.path), guards: self.guards() }
+    }
+
+    fn guards(&self) -> Vec<String> {
+        self.pointers.iter().map(|pointer| format!("rf.{} != nil", pointer.path)).collect()
+    }
+
+    fn value(&self) -> Value {
+        let (mut code, mut guards) = (format!("rf.{}", self.path), self.guards());
+        let is_pointer = self.type_name.starts_with('*');
+        if is_pointer {
+            guards.push(format!("{code} != nil"));
+        }
+        if self.type_name.contains("atomic.") {
+            code += ".Load()";
+        } else if is_pointer {
+            code.insert(0, '*');
+        }
+        Value { code, guards }
+    }
+
+    fn integer(&self) -> Value {
+        let is_int = self.type_name.trim_start_matches('*') == "int";
+        self.value().map(|code| if is_int { code } else { format!("int({code})") })
+    }
+
+    /// The field's zero value, if it is behind a pointer. The name of its type could need an import.
+    fn zero_value(&self) -> Option<String> {
+        let Pointer { path, target_type } = self.pointers.last()?;
+        Some(format!("new({target_type}){}", &self.path[path.len()..]))
     }
 }
 
@@ -73,7 +145,8 @@ impl<'a> Package<'a> {
         if !self.files.iter().any(mentions_votes) {
             return None;
         }
-        let candidates = self.structs.keys().filter_map(|name| {
+        let own_structs = self.structs.iter().filter(|(_, (file, _))| !file.is_generated());
+        let candidates = own_structs.filter_map(|(name, _)| {
             let fields = self.fields(name);
             let found = [TERM, VOTE, COMMIT, LOG, ROLE].map(|names| find(&fields, names));
             let depths = Vec::from_iter(found.iter().flatten().map(|field| field.depth()));
@@ -88,16 +161,17 @@ impl<'a> Package<'a> {
 
     /// The fields that are not structs of this package, the outer ones first.
     fn fields(&self, name: &str) -> Vec<Field<'a>> {
+        self.flatten(self.structs.get(name).map(|(_, fields)| fields.clone()).unwrap_or_default())
+    }
+
+    /// Replaces each struct of this package with its fields.
+    fn flatten(&self, mut level: Vec<Field<'a>>) -> Vec<Field<'a>> {
         let inner = |name: &str| self.structs.get(name.trim_start_matches('*')).map(|(_, fields)| fields);
-        let (mut level, mut fields) = (inner(name).cloned().unwrap_or_default(), Vec::new());
+        let mut fields = Vec::new();
         for _ in 0..=MAX_DEPTH {
             for field in std::mem::take(&mut level) {
                 match inner(field.type_name) {
-                    Some(children) => level.extend(
-                        children
-                            .iter()
-                            .map(|child| Field { path: format!("{}.{}", field.path, child.path), ..*child }),
-                    ),
+                    Some(children) => level.extend(children.iter().map(|child| field.child(child))),
                     None => fields.push(field),
                 }
             }
@@ -114,27 +188,26 @@ impl<'a> Package<'a> {
         let mut values = vec![
             ("Leader", role.and_then(|role| self.role_test(role, "leader"))),
             ("Candidate", role.and_then(|role| self.role_test(role, "candidate"))),
-            ("Term", find(&fields, TERM).map(Field::integer)),
-            ("VotedFor", find(&fields, VOTE).map(Field::value)),
-            ("CommitIndex", find(&fields, COMMIT).map(Field::integer)),
+            ("Term", find_integer(&fields, TERM)),
+            ("VotedFor", find(&fields, VOTE).map(Field::raw_value)),
+            ("CommitIndex", find_integer(&fields, COMMIT)),
             ("Log", log.map(Field::value)),
         ];
         if !is_lab {
-            values.push(("ID", find(&fields, ID).map(Field::value)));
+            values.push(("ID", find(&fields, ID).map(Field::raw_value)));
         } else if self.takes_snapshots() {
             let index = self.snapshot_value(&fields, log, "index");
             // Without the index, nothing suggests that the first entry stands for the snapshot.
             let term = self.snapshot_value(&fields, log.filter(|_| index.is_some()), "term");
             values.extend([("SnapshotIndex", index), ("SnapshotTerm", term)]);
         }
-        let lines = values.into_iter().map(|(name, value)| match value {
-            // Some logs are empty until their first snapshot.
-            Some(value) if value.contains("[0]") => {
-                let log = log.map(Field::value).unwrap_or_default();
-                format!("if len({log}) > 0 {{\n\t\t\t\tv.{name} = {value}\n\t\t\t}}")
+        let lines = values.into_iter().map(|(name, value)| match (value, log.and_then(Field::zero_value)) {
+            // The kits need the type of the entries even while there is no log.
+            (Some(value), Some(empty)) if name == "Log" => {
+                format!("v.Log = {empty}\n\t\t\t{}", value.assign_to(name))
             }
-            Some(value) => format!("v.{name} = {value}"),
-            None => format!("panic(\"TODO: set v.{name} in Inspect\")"),
+            (Some(value), _) => value.assign_to(name),
+            (None, _) => format!("panic(\"TODO: set v.{name} in Inspect\")"),
         });
         Vec::from_iter(lines).join("\n\t\t\t")
     }
@@ -143,11 +216,14 @@ impl<'a> Package<'a> {
     fn element(&self, field: &Field<'a>) -> Option<&'a str> {
         let declaration = format!("\ntype {} []", field.type_name);
         let named = || self.files.iter().find_map(|file| Some(file.text.split_once(&declaration)?.1));
-        field.type_name.strip_prefix("[]").or_else(named).map(|rest| identifier(rest.trim_start_matches('*')))
+        field.type_name.strip_prefix("[]").or_else(named).map(|rest| {
+            let stars = rest.len() - rest.trim_start_matches('*').len();
+            &rest[..stars + identifier(&rest[stars..]).len()]
+        })
     }
 
     /// Prefers what the code itself assigns to the field or compares it with, which may be a string.
-    fn role_test(&self, field: &Field<'_>, role: &str) -> Option<String> {
+    fn role_test(&self, field: &Field<'_>, role: &str) -> Option<Value> {
         let name = field.path.rsplit('.').next()?;
         let declared = Vec::from_iter(self.files.iter().flat_map(|file| declared_names(&file.text)));
         let lines = self.files.iter().flat_map(|file| file.text.lines());
@@ -171,9 +247,9 @@ impl<'a> Package<'a> {
             .chain(declared.iter().copied().filter(is_role));
         let constant = constants.next()?;
         Some(if field.type_name.contains("atomic.Int") || field.type_name.ends_with("int32") {
-            format!("{} == int({constant})", field.integer())
+            field.integer().map(|code| format!("{code} == int({constant})"))
         } else {
-            format!("{} == {constant}", field.value())
+            field.value().map(|code| format!("{code} == {constant}"))
         })
     }
 
@@ -189,14 +265,17 @@ impl<'a> Package<'a> {
     }
 
     /// `part` is `index` or `term`. Without a field for it, the first entry stands for the snapshot.
-    fn snapshot_value(&self, fields: &[Field<'_>], log: Option<&Field<'a>>, part: &str) -> Option<String> {
+    fn snapshot_value(&self, fields: &[Field<'_>], log: Option<&Field<'a>>, part: &str) -> Option<Value> {
         let names = Vec::from_iter(SNAPSHOT_PREFIXES.split(' ').map(|prefix| format!("{prefix}{part}")));
-        if let Some(field) = find(fields, &names.join(" ")) {
-            return Some(field.integer());
+        if let Some(value) = find_integer(fields, &names.join(" ")) {
+            return Some(value);
         }
-        let entry = self.fields(self.element(log?)?);
-        let field = find(&entry, &format!("{part} log{part} command{part}"))?;
-        Some(Field { path: format!("{}[0].{}", log?.path, field.path), ..*field }.integer())
+        let log = log?;
+        let first = Field { path: format!("{}[0]", log.path), type_name: self.element(log)?, ..log.clone() };
+        let mut value = find_integer(&self.flatten(vec![first]), &format!("{part} log{part} command{part}"))?;
+        // Some logs are empty until their first snapshot.
+        value.guards.insert(log.pointers.len(), format!("len(rf.{}) > 0", log.path));
+        Some(value)
     }
 }
 
@@ -212,6 +291,11 @@ fn find<'f, 'a>(fields: &'f [Field<'a>], names: &str) -> Option<&'f Field<'a>> {
     ranked.min_by_key(|(rank, _)| *rank).map(|(_, field)| field)
 }
 
+fn find_integer(fields: &[Field<'_>], names: &str) -> Option<Value> {
+    let numbers = Vec::from_iter(fields.iter().filter(|field| field.may_be_integer()).cloned());
+    find(&numbers, names).map(Field::integer)
+}
+
 /// `body` follows the opening brace. The fields of an anonymous struct within it are omitted.
 fn parse_fields(body: &str) -> Vec<Field<'_>> {
     let (mut fields, mut depth) = (Vec::new(), 1);
@@ -222,7 +306,7 @@ fn parse_fields(body: &str) -> Vec<Field<'_>> {
             let type_name = tokens.get(last + 1).unwrap_or(&tokens[last]);
             let names = tokens[..=last].iter().map(|name| name.trim_matches([',', '*']));
             let names = names.filter(|name| identifier(name) == *name);
-            fields.extend(names.map(|name| Field { path: name.to_owned(), type_name }));
+            fields.extend(names.map(|name| Field { path: name.to_owned(), type_name, pointers: Vec::new() }));
         }
         depth = (depth + line.matches('{').count()).saturating_sub(line.matches('}').count());
         if depth == 0 {

@@ -134,6 +134,7 @@ impl Sources {
             // A repository may keep the stages of one Raft, of which the longest is the most complete.
             let length = Reverse(if subject.kind == Kind::Raft { subject.file.text.len() } else { 0 });
             (
+                subject.file.is_generated(),
                 is_sample,
                 medium == Medium::Memory,
                 subject.library.is_none(),

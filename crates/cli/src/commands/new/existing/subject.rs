@@ -37,6 +37,16 @@ impl SourceFile {
         self.path.parent().unwrap_or(&self.path)
     }
 
+    /// Returns true if a comment at the top says that a tool, such as protoc, has written the file.
+    pub(super) fn is_generated(&self) -> bool {
+        let header = self.text.lines().map(str::trim_start);
+        let mut header = header.take_while(|line| line.is_empty() || line.starts_with(['/', '*', '#']));
+        header.any(|line| {
+            line.contains("@generated")
+                || line.contains("DO NOT EDIT") && line.to_lowercase().contains("generated")
+        })
+    }
+
     /// The nearest folder around the file that has one of these entries.
     pub(super) fn root(&self, markers: &[&str]) -> Option<&Path> {
         self.folder().ancestors().find(|folder| markers.iter().any(|marker| folder.join(marker).exists()))
