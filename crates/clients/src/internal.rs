@@ -29,6 +29,8 @@ pub const GO_CLIENT: &[(&str, &str)] = embed! { "go/":
     "whitewater/chunks.go",
     "whitewater/config.go",
     "whitewater/effects.go",
+    "whitewater/hangs.go",
+    "whitewater/hangs_patched.go",
     "whitewater/members.go",
     "whitewater/node.go",
     "whitewater/pipe_linux.go",

@@ -102,6 +102,7 @@ func RunWith(program Program, config Config) {
 func serve(program Program, input io.Reader, output io.Writer, config Config) error {
 	lines := bufio.NewReaderSize(input, 1<<16)
 	cluster := cluster{program: program, config: config}
+	watch := watchForHangs()
 	for {
 		text, err := lines.ReadSlice('\n')
 		if err == bufio.ErrBufferFull {
@@ -116,7 +117,10 @@ func serve(program Program, input io.Reader, output io.Writer, config Config) er
 		if err != nil {
 			return err
 		}
-		if cluster.answered(text); cluster.event.more {
+		watch.beginStep()
+		cluster.answered(text)
+		watch.endStep()
+		if cluster.event.more {
 			continue
 		}
 		if _, err = output.Write(cluster.answer); err != nil {
@@ -130,7 +134,9 @@ func serve(program Program, input io.Reader, output io.Writer, config Config) er
 func (c *cluster) answered(text []byte) (answer []byte) {
 	from := len(c.answer)
 	defer func() {
-		if why := recover(); why != nil {
+		// The result shows a panic: recover can return nil for panic(nil), as it does in a build without a module.
+		if answer == nil {
+			why := recover()
 			c.answer = append(c.answer[:from], '{')
 			c.answer.text("panic", strings.ToValidUTF8(fmt.Sprint(why), "?")+place())
 			c.answer.raw("}\n")
@@ -308,15 +314,21 @@ func place() string {
 	var text strings.Builder
 	for {
 		frame, more := frames.Next()
-		isOurs := false
-		for _, caller := range [...]string{"whitewater.take", "whitewater.(*cluster)", "whitewater.(*tasks)"} {
-			isOurs = isOurs || strings.HasPrefix(frame.Function, caller)
-		}
-		if isOurs || !more {
+		if isEventLoop(frame.Function) || !more {
 			return text.String()
 		}
 		if !strings.HasPrefix(frame.Function, "runtime.") && !strings.HasPrefix(frame.Function, "whitewater/goroutines.") {
 			fmt.Fprintf(&text, "\n  at %s (%s:%d)", frame.Function, filepath.Base(frame.File), frame.Line)
 		}
 	}
+}
+
+// isEventLoop is true for the functions that call a node.
+func isEventLoop(function string) bool {
+	for _, caller := range [...]string{"whitewater.take", "whitewater.(*cluster)", "whitewater.(*tasks)"} {
+		if strings.HasPrefix(function, caller) {
+			return true
+		}
+	}
+	return false
 }

@@ -310,3 +310,11 @@ func TestPanicKeepsEarlierResponsesOfItsBatch(t *testing.T) {
 	expect(t, got[1]+got[3], `{"effects":["sync"]}{"effects":["sync"]}`)
 	expectPanic(t, got[2], "second")
 }
+
+// Before Go 1.21, and in a build without a module, recover returns nil for this panic.
+func TestPanicWithNilIsReported(t *testing.T) {
+	got := answers(t, &recorder{do: func(*recorder, *Effects) { panic(nil) }}, start, timer)
+	if len(got) != 2 || !strings.HasPrefix(got[1], `{"panic":"`) || !strings.Contains(got[1], "run_test.go") {
+		t.Errorf("got %q", got)
+	}
+}

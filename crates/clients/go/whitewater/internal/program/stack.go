@@ -24,9 +24,14 @@ func PanicError(value any) error {
 	return fmt.Errorf("panic: %v%s", value, UserFrames(string(debug.Stack())))
 }
 
-// GoexitError describes a call of runtime.Goexit. It must be called on the exiting goroutine.
+// GoexitError describes a call that has not returned, although recover has returned nil. It must be called on its goroutine.
 func GoexitError() error {
-	return fmt.Errorf("%s%s", goexitMessage, UserFrames(string(debug.Stack())))
+	trace := string(debug.Stack())
+	// In a build without a module, and before Go 1.21, panic(nil) looks the same to recover.
+	if !strings.Contains(trace, "\nruntime.Goexit(") {
+		return PanicError(nil)
+	}
+	return fmt.Errorf("%s%s", goexitMessage, UserFrames(trace))
 }
 
 // UserFrames lists the top frames outside the standard library and the clients, each after a newline. It drops

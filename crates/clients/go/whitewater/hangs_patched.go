@@ -1,0 +1,7 @@
+//go:build whitewater
+
+package whitewater
+
+import "runtime"
+
+func init() { simulatedGoroutine = runtime.SimCurrent }
