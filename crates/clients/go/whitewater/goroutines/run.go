@@ -18,7 +18,7 @@ import (
 // Server adapts one node. Every call gets its own goroutine and, except for State, may block.
 //
 // A Server may also implement Elector, Transferrer, Changer, Snapshotter, and whitewater's Tracker,
-// QuorumChecker and LeaseHolder. The last three may only read fields.
+// QuorumChecker, LeaseHolder and StackReporter. The last four may only read fields.
 type Server interface {
 	// Serve handles an RPC, and returns the reply with its description for the checks. A nil reply is not sent.
 	Serve(from int, request any) (reply any, description ww.Message)

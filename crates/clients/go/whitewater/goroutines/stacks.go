@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"sort"
 	"strings"
+
+	ww "whitewater"
 )
 
 // waits describes why a goroutine is blocked, by a part of the runtime's reason. The most suspicious come first.
@@ -32,6 +34,9 @@ type blockage struct {
 }
 
 func (n node) Stacks() (lines []string) {
+	if reporter, ok := n.server.(ww.StackReporter); ok {
+		lines = reporter.Stacks()
+	}
 	var found []blockage
 	counts := map[blockage]int{}
 	n.scheduler.Stacks(func(reason string, calls []uintptr) {

@@ -91,6 +91,7 @@ impl<'a> Chain<'a> {
             Link::Node(Self::heartbeats),
             Link::Pair(Self::later_term),
             Link::Pair(Self::entries_sent),
+            Link::Pair(Self::handler),
             Link::Pair(Self::acknowledgement),
             Link::Pair(Self::match_index),
             Link::Pair(Self::pace),

@@ -5,7 +5,7 @@ use crate::recording::indexed_trace::{is_receipt_of, is_reply_kind, is_sent};
 use crate::why::explainer::LineTopic;
 use crate::why::facts::Fact::{AtEnd, NeverSince};
 use crate::why::facts::{Act, State, say};
-use crate::why::format::{format_entry_range, format_millis};
+use crate::why::format::{format_entry_range, format_millis, message_name};
 use crate::why::liveness::duration::STALL_ELECTION_TIMEOUTS;
 use crate::why::message_fields::Message;
 use std::ops::Range;
@@ -155,6 +155,28 @@ impl Chain<'_> {
             return Some(link.with(Detail::Earlier(data_pos, text)));
         }
         Some(link)
+    }
+
+    /// Finds a follower whose RPC handler keeps returning an error for AppendEntries. A kit sends that in place of the reply.
+    pub(super) fn handler(&self, leader: NodeId, peer: NodeId) -> Option<MissingLink> {
+        let (since, _) = self.repeated_entries(leader, peer)?;
+        let request_of = |answer: &Record| {
+            let (_, request) = self.recording.trace().step_start(answer.step)?;
+            (request.peer == leader && is_receipt_of(request, "AppendEntries")).then_some(request)
+        };
+        let pos = self.first_lasting_miss(peer, since, &|_, answer| {
+            let kind = answer.what.message().filter(|_| is_sent(answer) && answer.peer == leader)?;
+            let is_error = kind.name().starts_with("Rpc") && kind.name().ends_with("Error");
+            // A handler that blocks answers in a later step, which does not show the request.
+            if is_error { request_of(answer).map(|_| true) } else { is_reply_kind(kind).then_some(false) }
+        })?;
+        let error = self.run.record_at(pos);
+        let text = format!(
+            "{peer} answers {leader}'s {} with {}, and from here on sends it no reply; it must accept or reject the request",
+            self.run.fields.format_message(request_of(error)?),
+            message_name(error)
+        );
+        Some(MissingLink::new(pos, "§5.3", text))
     }
 
     /// Finds a follower that keeps accepting the same entries, and acknowledges none of them.

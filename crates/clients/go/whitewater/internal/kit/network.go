@@ -184,5 +184,17 @@ func (s *Server) handle(request *rpc) (reply reflect.Value, err error) {
 	if results := handler.Call([]reflect.Value{reflect.ValueOf(receiver), args, reply}); len(results) > 0 {
 		err, _ = results[0].Interface().(error)
 	}
+	if err != nil {
+		s.handlerError, s.failedMethod = err.Error(), request.name
+	}
 	return reply, err
+}
+
+// Stacks adds the last error of a handler to the report of a stall. A trace shows only that there was one.
+func (s *Server) Stacks() []string {
+	if s.failedMethod == "" {
+		return nil
+	}
+	return []string{fmt.Sprintf("the last error from a handler was %.80q in %s (net/rpc then drops the reply)",
+		s.handlerError, s.failedMethod)}
 }

@@ -54,6 +54,8 @@ type Server struct {
 	commitIndex, lastIndex uint64
 	// shownCommitIndex is the one that the checks see.
 	shownCommitIndex uint64
+	// handlerError is the last error that a handler has returned, and failedMethod the name of that handler.
+	handlerError, failedMethod string
 	choices
 	service
 	storage
