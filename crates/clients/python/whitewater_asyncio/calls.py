@@ -12,7 +12,7 @@ from functools import partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
-from .decoding import extract
+from .decoding import extract_call
 from .messages import Packet
 from .network import Network
 
@@ -62,7 +62,7 @@ class Calls:
                 network.node.accept(request)
                 network.node.loop.create_task(network.node.calls._serve(request, method, data, reply))
 
-        request = Packet(node.id, peer, extract(dict(values), method.rpartition(".")[2]), arrive)
+        request = Packet(node.id, peer, extract_call(dict(values), method.rpartition(".")[2]), arrive)
         node.transmit(request)
         return request
 
@@ -72,7 +72,7 @@ class Calls:
         if inspect.isawaitable(result):
             result = await result
         if reply is not None:
-            fields = extract([result], method.rpartition(".")[2] + "Reply")
+            fields = extract_call([result], method.rpartition(".")[2] + "Reply")
             packet = Packet(request.to, request.sender, fields, partial(_return, reply, self._copy(result)))
             self._node.transmit(packet)
             packet.cause = request

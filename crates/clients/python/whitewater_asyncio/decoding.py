@@ -60,6 +60,21 @@ def decode(data: bytes) -> Fields | None:
     return None
 
 
+def extract_call(values: dict[str, Any] | list[Any], name: str) -> Fields:
+    """Reads the arguments or the result of a call. One of them may be the encoded message, as for a socket."""
+    fields = extract(values, name)
+    # Beside a term, encoded data is a command or a snapshot.
+    if "term" not in fields:
+        for key, value in values.items() if isinstance(values, dict) else enumerate(values):
+            data = value.encode(errors="replace") if isinstance(value, str) else value
+            if isinstance(data, (bytes, bytearray, memoryview)) and (inner := decode(bytes(data))):
+                others: Any = values.copy()
+                del others[key]
+                outer = extract(others, name)
+                return {**inner, **outer, "name": outer["name"] + inner["name"]}
+    return fields
+
+
 def extract(message: Any, name: str = "", depth: int = 0) -> Fields:
     if type(message) in (list, tuple):
         # Values without names: a name and a body, or the result `(term, granted)`.

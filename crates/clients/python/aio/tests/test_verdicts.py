@@ -46,6 +46,13 @@ class Verdicts(unittest.TestCase):
     def test_filter_for_one_kind_does_not_block_a_stream(self):
         self.whitewater("run suite/liveness --seed 1", 0, "Streams")
 
+    def test_encoded_arguments_and_results_are_decoded(self):
+        for name in ("EncodedSends", "EncodedCalls"):
+            with self.subTest(name):
+                output = self.whitewater("run election/first-leader --set nodes=3 --trace short", 0, name)
+                self.assertIn("RequestVote reply", output)
+                self.assertNotRegex(output, "not checked|App[A-Z]")
+
     def test_explore_is_refused(self):
         self.assertIn("cannot run a Raft in a kit", self.whitewater("explore", 2, "Check"))
 
@@ -55,7 +62,7 @@ class Verdicts(unittest.TestCase):
         self.assertRegex(output, "not tested:.*no persistence")
         self.assertRegex(output, "not tested:.*a missing fsync, or a crash between consecutive writes, even awaited")
         self.assertRegex(output, "not tested:.*a commitIndex that falls")
-        self.assertNotRegex(output, "in `hello`|as `progress`|other values of")
+        self.assertNotRegex(output, "if implemented|if detected|as `progress`|other values of")
         self.assertIn("own replies", output)
         self.assertNotIn("own replies", self.whitewater(SMALL, 0, "Acknowledges"))
 

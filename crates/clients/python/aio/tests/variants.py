@@ -103,6 +103,19 @@ class Calls(Connections):
         return await self.call(peer, "handle", message)
 
 
+class EncodedSends(Variant):
+    def raft_send(self, peer, kind, **fields):
+        self.send(peer, "raft.datagram_received", json.dumps(self.message(kind, fields)).encode(), None)
+
+
+class EncodedCalls(Connections):
+    async def exchange(self, peer, message):
+        return json.loads(await self.call(peer, "handle_text", json.dumps(message)))
+
+    def handle_text(self, message):
+        return json.dumps(self.handle(json.loads(message)))
+
+
 class Opaque(Variant):
     def raft_send(self, peer, kind, **fields):
         self.raft.transport.sendto(json.dumps(self.message(kind, fields)).encode().hex().encode(), self.peers[peer])
