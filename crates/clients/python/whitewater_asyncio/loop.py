@@ -60,7 +60,7 @@ class Scheduler:
         self._last_handled: object = None
         self._ready: deque[Handle] = deque()
         self._timers: list[tuple[float, int, TimerHandle]] = []
-        self._finished: list[asyncio.Task[Any]] = []
+        self._finished: list[asyncio.Future[Any]] = []
         self._budget = _MAX_CALLBACKS
         self._exception_handler: Callable[[Any, dict[str, Any]], object] | None = None
 
@@ -128,6 +128,10 @@ class Scheduler:
             self.last_error = text
             if is_uncaught:
                 self.unreported_errors.append(text)
+
+    def report_unretrieved_error(self, future: asyncio.Future[Any]) -> None:
+        """Treats the future's exception like that of a task."""
+        future.add_done_callback(self._finished.append)
 
     def fail(self, error: Exception) -> None:
         self.failure = self.failure or error

@@ -14,6 +14,7 @@ import sys
 import tempfile
 import threading
 from collections.abc import AsyncGenerator, Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
@@ -129,6 +130,7 @@ class Sandbox:
         _NodeClock(self).install()
         self._install_randomness()
         self._install_guards()
+        self._install_shutdown()
         _order_awaitables()
         sys.set_asyncgen_hooks(self._adopt_generator, self._close_generator)
         with contextlib.suppress(ImportError):
@@ -166,6 +168,16 @@ class Sandbox:
             real_seed(generator, self._random.getrandbits(64) if a is None else a, version)
 
         _patch(random.Random, "seed", seed)
+
+    def _install_shutdown(self) -> None:
+        real = ThreadPoolExecutor.shutdown
+
+        def shutdown(executor: ThreadPoolExecutor, wait: bool = True, *, cancel_futures: bool = False) -> None:
+            real(executor, wait, cancel_futures=cancel_futures)
+            if self.node:
+                self.node.loop.threads.shut_down(executor, wait=wait, cancel_futures=cancel_futures)
+
+        _patch(ThreadPoolExecutor, "shutdown", shutdown)
 
     def _install_guards(self) -> None:
         self._guard(threading.Thread, "start", "a thread is not simulated; use a task, or replace this part in start()")

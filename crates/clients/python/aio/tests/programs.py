@@ -139,6 +139,97 @@ async def one_worker_keeps_the_order_after_a_cancellation(_):
     return order
 
 
+def let_threads_start():
+    """Blocks the loop for as long as a real thread may need on a busy machine. In the kit, no call runs meanwhile."""
+    time.sleep(0.05)
+
+
+async def cancel_and_wait(executor, seconds):
+    """Returns which of two calls have run, if the second is cancelled while it runs or is queued."""
+    loop, done = asyncio.get_running_loop(), []
+
+    def work(name):
+        done.append(name)
+        time.sleep(seconds)
+
+    first, second = (loop.run_in_executor(executor, work, name) for name in "ab")
+    let_threads_start()
+    await asyncio.sleep(0.001)
+    second.cancel()
+    await first
+    await asyncio.sleep(0.02)
+    return sorted(done)
+
+
+@program
+async def cancelled_call_runs_if_it_has_a_thread(_):
+    return await cancel_and_wait(ThreadPoolExecutor(2), 0.01)
+
+
+@program
+async def cancelled_call_is_dropped_from_the_queue(_):
+    executor = ThreadPoolExecutor(2)
+    busy = asyncio.get_running_loop().run_in_executor(executor, time.sleep, 0.5)
+    return await cancel_and_wait(executor, 0.5), await busy
+
+
+@program
+async def cancelled_save_lands_after_a_later_one(_):
+    writes = []
+
+    def save(version, seconds):
+        time.sleep(seconds)
+        writes.append(version)
+
+    await asyncio.sleep(0.08)  # The kit rests after it has delayed a call.
+    old = asyncio.create_task(asyncio.to_thread(save, "old", 0.1))
+    await asyncio.sleep(0)
+    let_threads_start()
+    await asyncio.sleep(0.001)
+    old.cancel()
+    await asyncio.to_thread(save, "new", 0)
+    await asyncio.sleep(0.3)
+    return writes
+
+
+@program
+async def concurrent_calls_get_their_own_threads(_):
+    loop, executor = asyncio.get_running_loop(), ThreadPoolExecutor(2)
+    database = await loop.run_in_executor(executor, sqlite3.connect, ":memory:")
+
+    def use():
+        time.sleep(0.2)
+        database.commit()
+
+    results = await asyncio.gather(*(loop.run_in_executor(executor, use) for _ in "ab"), return_exceptions=True)
+    return sorted(type(result).__name__ for result in results)
+
+
+@program
+async def executors_share_no_thread(_):
+    loop, a, b = asyncio.get_running_loop(), ThreadPoolExecutor(1), ThreadPoolExecutor(1)
+    first, again, other = [await loop.run_in_executor(executor, threading.get_ident) for executor in (a, a, b)]
+    return first == again, first == other
+
+
+@program
+async def shutdown_waits_for_the_calls(_):
+    loop, done = asyncio.get_running_loop(), []
+    with ThreadPoolExecutor(1) as executor:
+        calls = [loop.run_in_executor(executor, done.append, number) for number in range(3)]
+    return list(done), await asyncio.gather(*calls), done
+
+
+@program
+async def shutdown_cancels_only_queued_calls(_):
+    loop, executor = asyncio.get_running_loop(), ThreadPoolExecutor(1)
+    calls = [loop.run_in_executor(executor, time.sleep, 0.5) for _ in "ab"]
+    await asyncio.sleep(0.05)
+    await asyncio.to_thread(executor.shutdown, cancel_futures=True)
+    await asyncio.wait(calls)
+    return [call.cancelled() for call in calls]
+
+
 @program
 async def each_executor_has_its_own_initialized_thread(_):
     loop, local = asyncio.get_running_loop(), threading.local()

@@ -12,11 +12,11 @@ from pathlib import Path
 
 PROGRAMS = str(Path(__file__).with_name("programs.py"))
 SCENARIO = {
-    "version": 1, "name": "programs", "nodes": 2, "run_for": "3s", "settle": False,
-    "timeline": [{"at": "2s", "do": {"kill": {"node": "n2"}}, "for": "100ms"}],
+    "version": 1, "name": "programs", "nodes": 2, "run_for": "5s", "settle": False,
+    "timeline": [{"at": "4s", "do": {"kill": {"node": "n2"}}, "for": "100ms"}],
 }
 # The outcomes of these depend on timing. Those of the others must be equal.
-RACES = {"thread_against_timer", "messages_merge", "peer_exits"}
+RACES = {"thread_against_timer", "messages_merge", "peer_exits", "cancelled_save_lands_after_a_later_one"}
 
 
 def outcomes(lines):
