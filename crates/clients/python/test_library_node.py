@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import pydoc
 import subprocess
 import sys
 import unittest
@@ -43,6 +44,12 @@ def hello(program: str) -> Any:
 
 
 class Tests(unittest.TestCase):
+    def test_pydoc_describes_every_attribute(self) -> None:
+        for node_class in (Node, LibraryNode):
+            names = [name for name in node_class.__annotations__ if not name.startswith("_")]
+            text = pydoc.render_doc(node_class).partition("Methods defined here")[0]
+            self.assertEqual([name for name in names if f"`{name}`" not in text], [])
+
     def test_tasks_run_in_order_of_deadline_then_of_scheduling(self) -> None:
         node, order = Probe(), list[int]()
         tasks = [node.after(10 if number % 2 else 20, partial(order.append, number)) for number in range(1000)]
