@@ -39,7 +39,7 @@ pub(super) fn record_untested_features(
     if !options.is_empty() {
         let options = options.join(", ");
         let hint = if is_external_program {
-            format!("if implemented, add to `options` in `hello`: {options}")
+            format!("if implemented, declare as `options` (in Python, to `play`): {options}")
         } else if probe.accepts_unknown_options {
             "`System::configure` accepts any option; reject unknown ones so that the rest are drawn"
                 .to_owned()
@@ -49,8 +49,11 @@ pub(super) fn record_untested_features(
         undeclared.push((features.join(", "), hint));
     }
     if !probe.supports_action("transfer") {
-        let enable_transfer_hint =
-            if is_external_program { "`transfer` in `hello`" } else { "`Ability::Transfer`" };
+        let enable_transfer_hint = if is_external_program {
+            "`transfer` (in Python, override that method)"
+        } else {
+            "`Ability::Transfer`"
+        };
         undeclared.push((
             "leadership transfer".to_owned(),
             format!("if implemented, declare {enable_transfer_hint}"),
@@ -102,12 +105,12 @@ fn undetected_losses(is_external_program: bool, probe: &mut FeatureProbe) -> Opt
         match (probe.detects_loss("wipe"), probe.detects_loss("restore"), is_external_program) {
             (true, true, _) => return None,
             (false, false, true) => {
-                ("lost disks (suite/operations skipped)", "`detects_empty_disk` in `hello`")
+                ("lost disks (suite/operations skipped)", "`detects_empty_disk` (in Python, to `play`)")
             }
             (false, false, false) => ("lost disks (suite/operations skipped)", "`Ability::DetectsEmptyDisk`"),
-            (false, true, true) => ("empty disks", "`detects_empty_disk` in `hello`"),
+            (false, true, true) => ("empty disks", "`detects_empty_disk` (in Python, to `play`)"),
             (false, true, false) => ("empty disks", "`Ability::DetectsEmptyDisk`"),
-            (true, false, true) => ("outdated disks", "`detects_outdated_disk` in `hello`"),
+            (true, false, true) => ("outdated disks", "`detects_outdated_disk` (in Python, to `play`)"),
             (true, false, false) => ("outdated disks", "`Ability::DetectsOutdatedDisk`"),
         };
     Some((description.to_owned(), format!("if detected, declare {declaration}")))
