@@ -37,6 +37,13 @@ fn protocol_check_accepts_a_conforming_external_program() {
 }
 
 #[test]
+fn debugger_says_where_to_see_the_fields_of_a_node() {
+    let args = ["replay", "calm.json", "--exec", "g 3; p n1"];
+    let (_, printed, errors) = split_output(&run_with_program("program-fields", &args, ""));
+    assert!(printed.contains("replay with `--pause-at "), "{printed}{errors}");
+}
+
+#[test]
 fn output_before_the_first_response_is_skipped() {
     let (exit_code, printed, errors) =
         split_output(&run_with_program("program-chatters", &["check"], "chatters"));

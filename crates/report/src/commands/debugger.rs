@@ -15,6 +15,7 @@ use whitewater_campaign::debug::command::{COMMANDS, Command, CommandSpec};
 use whitewater_campaign::debug::paused::{PausedCluster, PausedNode};
 use whitewater_campaign::debug::{Debugger, Input, Response, StopReason};
 use whitewater_campaign::internal::{role_name, step_at};
+use whitewater_campaign::recording::indexed_trace::begins_step;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Entry, Index, Nanos, NodeId};
 use whitewater_scenario::predicate::SyntaxError;
@@ -79,7 +80,11 @@ pub fn format_response(debugger: &Debugger, response: &Response) -> StyledText {
         }
         Response::Deleted(count) => text_line(&format!("deleted {}", pluralize(*count as u64, "breakpoint"))),
         Response::Nodes(cluster) => format_node_statuses(cluster),
-        Response::Node(cluster, node) => format_node_details(cluster, *node),
+        Response::Node(cluster, node) => {
+            let mut text = format_node_details(cluster, *node);
+            text.append(own_fields_hint(debugger, *node));
+            text
+        }
         Response::Log(node, first_index) => format_log(&node.log, node.covered, *first_index, node),
         Response::Disk(node) => format_disk_contents(node),
         Response::Net(in_flight) => format_in_flight_messages(debugger, in_flight),
@@ -298,6 +303,22 @@ fn describe_node_conditions(node: &PausedNode, now: Nanos) -> Vec<String> {
         }
     }
     notes
+}
+
+/// The simulator sees only what a node reports, so its other fields need the debugger of its language.
+fn own_fields_hint(debugger: &Debugger, node: NodeId) -> StyledText {
+    let stop = debugger.current_stop();
+    let mut later_records = debugger.stop_table().verdict.trace.iter().skip(stop.noted);
+    let next_step = later_records
+        .find(|record| record.node == node && record.step > stop.step && begins_step(record.what));
+    // A modified run has other steps than the one that `--pause-at` would repeat.
+    let is_original = debugger.first_edit_step().is_none();
+    let mut text = StyledText::new();
+    if let Some(Record { step, .. }) = next_step.filter(|_| is_original) {
+        text.add(Style::Dim, format!("  for its own fields, replay with `--pause-at {step}`, its next step"))
+            .end_line();
+    }
+    text
 }
 
 fn format_node_details(cluster: &PausedCluster, node: NodeId) -> StyledText {
