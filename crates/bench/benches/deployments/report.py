@@ -94,17 +94,29 @@ def section(product: str, comparisons: list[Comparison]) -> str:
     return "\n".join([f"## {PRODUCTS[product].title} {', '.join(versions)}\n", HEADER, *rows])
 
 
+def blind_table(pairs: list[tuple[Comparison, Comparison]]) -> str:
+    """Each pair has the recorded prediction for an experiment, and the current one."""
+    titles, alignments = HEADER.splitlines()
+    rows = [f"{titles} predicted now |", f"{alignments}---|"]
+    for recorded, current in pairs:
+        median = ms(current.predicted.median)
+        now = f"{median}, {'met' if current.is_met else '**missed**'}"
+        title = f"{PRODUCTS[recorded.scenario.product].title}: {recorded.title()}"
+        rows.append(f"{recorded.row(title)} {'same' if median == ms(recorded.predicted.median) else now} |")
+    return "\n".join(rows)
+
+
 def render(comparisons: list[Comparison], recorded: dict[Scenario, Outcome], seeds: int) -> str:
     trials = [trial for comparison in comparisons for trial in comparison.trials]
-    blind = [replace(each, predicted=recorded[each.scenario]) for each in comparisons if each.scenario.is_blind]
-    blind_rows = [each.row(f"{PRODUCTS[each.scenario.product].title}: {each.title()}") for each in blind]
-    by_product = {product: [each for each in comparisons if each.scenario.product == product] for product in PRODUCTS}
-    judged = [each for each in comparisons if each.scenario.path.stem != NO_FAULT]
+    blind = [(replace(each, predicted=recorded[each.scenario]), each) for each in comparisons if each.scenario.is_blind]
+    others = [each for each in comparisons if not each.scenario.is_blind]
+    by_product = {product: [each for each in others if each.scenario.product == product] for product in PRODUCTS}
+    judged = [each for each in others if each.scenario.path.stem != NO_FAULT]
     page = Path(__file__).with_name("page.md").read_text()
     return page.format(
-        blind_met=sum(each.is_met for each in blind),
+        blind_met=sum(each.is_met for each, _ in blind),
         blind_total=len(blind),
-        blind_table="\n".join([HEADER, *blind_rows]),
+        blind_table=blind_table(blind),
         met=sum(each.is_met for each in judged),
         by_interval=sum(each.is_met and not (each.is_close or each.is_noise) for each in judged),
         by_noise=sum(each.is_noise for each in judged),

@@ -47,8 +47,8 @@ default profile, on the `cargo install` build. One that passes, and is not liste
 A failure *blames the right rule* if a step in its explanation breaks a section of the paper that the mutated function implements. That is a coarse
 test, since a function implements several. CPU time includes the mutant's own. The sections and the reasons below are model-labelled.
 
-The checks and explanations were improved with these mutants, so the table is not blind. In the first run, the example had 259 mutants:
-202 failed, and 112 blamed the right rule. Most of those that blame no step corrupt their memory or break the protocol.
+The blind figure is **202 of 259** failing, of which 112 blamed the right rule. It comes from one run, on a version of the example with 259 mutants,
+before any of them had influenced the checks. The table has the current figures, which are not blind. Most mutants that blame no step corrupt their memory or break the protocol.
 """
 
 

@@ -85,7 +85,11 @@ fn experiment_that_the_report_lists_as_missed_is_not_validated() {
     for (heading, preset) in [("etcd", "etcd"), ("Consul", "consul")] {
         let section =
             report.split("\n## ").find(|section| section.starts_with(heading)).expect("it has a table");
-        for row in section.lines().filter(|row| row.contains("**missed**")) {
+        // A blind row ends with the result of the current prediction, if that differs.
+        let blind_rows = report
+            .lines()
+            .filter(|row| row.starts_with(&format!("| {heading}: ")) && !row.ends_with("met |"));
+        for row in section.lines().chain(blind_rows).filter(|row| row.contains("**missed**")) {
             let (_, link) = row.split_once("/experiments/").expect("a row links to its file");
             let (file, _) = link.split_once(')').expect("the link ends");
             assert!(run_experiment(file, preset, &[]).contains("not validated"), "{row}");
