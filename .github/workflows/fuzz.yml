@@ -32,6 +32,10 @@ jobs:
           grep " $archive$" SHA256SUMS | sha256sum --check
           mkdir -p installed/bin
           tar -xzf "$archive" --strip-components 1 -C installed/bin
+      - id: rust
+        if: env.RELEASE == ''
+        run: echo "version=$(rustc --version | cut -d' ' -f2)" >>"$GITHUB_OUTPUT"
+      # A cache is never updated, so a new Rust needs a new key.
       - uses: actions/cache@v5
         if: env.RELEASE == ''
         with:
@@ -39,7 +43,7 @@ jobs:
             ~/.cargo/registry
             ~/.cargo/git
             target
-          key: whitewater-${{ runner.os }}-${{ hashFiles('**/Cargo.lock', '.github/workflows/*.yml') }}
+          key: whitewater-${{ runner.os }}-${{ steps.rust.outputs.version }}-${{ hashFiles('**/Cargo.lock', '.github/workflows/*.yml') }}
       - run: ${{ env.INSTALL }} --root installed
         if: env.RELEASE == ''
         env:

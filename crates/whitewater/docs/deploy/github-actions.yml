@@ -1,11 +1,9 @@
-# Runs `whitewater test` on GitHub Actions. Every push and pull request runs the same seeds, so only a code
-# change can fail the build. Every night runs new seeds.
+# Runs `whitewater test` with the same seeds for every push and pull request, and new seeds every night.
 #
 # Setup:
 # 1. Copy this file to .github/workflows/whitewater.yml in your repository.
 # 2. Set RELEASE below, or replace OWNER and COMMIT in INSTALL to build Whitewater from source.
-# 3. Commit a whitewater.toml, such as `program = "python3 raft.py"`. If it is not at the root of the
-#    repository, correct PROJECT below. A wrong path fails the build.
+# 3. Commit a whitewater.toml, such as `program = "python3 raft.py"`, and put its path in PROJECT below.
 #    If your program needs a toolchain or packages, install them in the `test` job.
 #
 # The summary of a failed build has a command that reproduces each failure. Before you run it, download the
@@ -50,6 +48,10 @@ jobs:
           grep " $archive$" SHA256SUMS | sha256sum --check
           mkdir -p installed/bin
           tar -xzf "$archive" --strip-components 1 -C installed/bin
+      - id: rust
+        if: env.RELEASE == ''
+        run: echo "version=$(rustc --version | cut -d' ' -f2)" >>"$GITHUB_OUTPUT"
+      # A cache is never updated, so a new Rust needs a new key.
       - uses: actions/cache@v5
         if: env.RELEASE == ''
         with:
@@ -57,7 +59,7 @@ jobs:
             ~/.cargo/registry
             ~/.cargo/git
             target
-          key: whitewater-${{ runner.os }}-${{ hashFiles('**/Cargo.lock', '.github/workflows/*.yml') }}
+          key: whitewater-${{ runner.os }}-${{ steps.rust.outputs.version }}-${{ hashFiles('**/Cargo.lock', '.github/workflows/*.yml') }}
       - run: ${{ env.INSTALL }} --root installed
         if: env.RELEASE == ''
         env:
