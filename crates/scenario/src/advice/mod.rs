@@ -187,6 +187,9 @@ impl Mistake<'_> {
                 ..Advice::help(r#"write "node": "leader.region", or the name of a region in its place"#)
             };
         }
+        if parent == "kind" {
+            return Advice::help(for_message_kind(word, &known));
+        }
         if parent.is_empty() {
             known.extend(
                 sections().iter().flat_map(|(_, fields)| fields.iter().copied()).chain(KNOWN_OPTIONS),
@@ -420,6 +423,20 @@ fn example_of(action: &str) -> Option<&'static str> {
 
 fn snippet_of(field: &str) -> Option<String> {
     SNIPPETS.iter().find(|(name, _)| *name == field).map(|(name, value)| format!(r#""{name}": {value}"#))
+}
+
+/// The help for a word that is none of the `known` kinds of messages.
+fn for_message_kind(word: &str, known: &[&str]) -> String {
+    // Libraries have many words for a reply, and the spelling alone would suggest its request.
+    let letters = word.to_lowercase().replace(['_', '-', ' '], "");
+    let request = ["response", "resp", "result", "answer", "ack"].iter().find_map(|end| letters.strip_suffix(end));
+    let letters = request.map_or(letters.clone(), |request| format!("{request}reply"));
+    let plain_names = Vec::from_iter(known.iter().map(|name| name.replace('_', "")));
+    let closest = closest_match(&letters, plain_names.iter().map(String::as_str));
+    match known.iter().zip(&plain_names).find(|(_, plain)| Some(plain.as_str()) == closest) {
+        Some((name, _)) => format!("did you mean `{name}`?"),
+        None => format!("write `{}`, or your system's capitalised name", known.join("`, `")),
+    }
 }
 
 /// The help for a word that is none of the `known` targets.

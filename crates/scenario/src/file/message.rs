@@ -1,7 +1,8 @@
 //! Message filters in a scenario file:
 //! `{"kind": "append_entries", "from": "n1", "to": ["n2", "n3"], "nth": 2}`.
 //!
-//! Message types from the Raft paper are lowercase. All others are capitalised, like `PreVote`.
+//! Message types from the Raft paper are lowercase. All others are capitalised, like `PreVote`, but the common ones
+//! may be written like those of the paper.
 
 use crate::duration::DurationSpec;
 use crate::file::random_value::{MaybeRandom, Sampler};
@@ -82,6 +83,7 @@ const COMMON_MESSAGE_KINDS: &[&str] = &[
     "install_snapshot",
     "client_request",
     "client_reply",
+    "other",
     "Heartbeat",
     "HeartbeatReply",
     "MatchCheck",
@@ -113,6 +115,18 @@ impl<'de> Deserialize<'de> for MessageKind {
     }
 }
 
+/// Writes `TimeoutNow` as `timeout_now`.
+fn to_snake_case(name: &str) -> String {
+    let mut text = String::new();
+    for letter in name.chars() {
+        if letter.is_ascii_uppercase() && !text.is_empty() {
+            text.push('_');
+        }
+        text.push(letter.to_ascii_lowercase());
+    }
+    text
+}
+
 struct MessageKindVisitor;
 
 impl Visitor<'_> for MessageKindVisitor {
@@ -127,9 +141,12 @@ impl Visitor<'_> for MessageKindVisitor {
         let text = &text.replace("client ", "client_").replace(" reply", "Reply")[..];
         let standard_name =
             MessageName::STANDARD_NAMES.iter().zip(COMMON_MESSAGE_KINDS).find(|(name, _)| **name == text);
-        let text = standard_name.map_or(text, |(_, name)| name);
+        let common_name = || COMMON_MESSAGE_KINDS.iter().find(|name| to_snake_case(name) == *text);
+        let text = standard_name.map(|(_, name)| name).or_else(common_name).map_or(text, |name| name);
         if !MessageName::is_valid(text) {
-            return RaftMessageKind::deserialize(text.into_deserializer()).map(RaftMessageKind::to_kind);
+            return RaftMessageKind::deserialize(text.into_deserializer())
+                .map(RaftMessageKind::to_kind)
+                .map_err(|_: E| E::unknown_variant(text, COMMON_MESSAGE_KINDS));
         }
         let custom_kind = MessageName::new(text).map(observe::Kind::Named);
         custom_kind

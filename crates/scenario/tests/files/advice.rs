@@ -18,6 +18,10 @@ fn one_mistake_gives_one_error_with_the_fix() {
         ("{ crash: { node: 'old_leader' } }", r#""as": "old_leader""#),
         ("{ crash: 'leader' }", r#"{ "crash": { "node": "leader" } }"#),
         ("{ drop: { type: 'append_entries' } }", "`kind`?"),
+        ("{ drop: { kind: 'client_response' } }", "`client_reply`?"),
+        ("{ drop: { kind: 'append_entries_response' } }", "`append_entries_reply`?"),
+        ("{ drop: { kind: 'pre_vote_resp' } }", "`PreVoteReply`?"),
+        ("{ drop: { kind: 'timeout-now' } }", "`TimeoutNow`?"),
         ("'ring', as: 'a'", r#""as": { "a": "leader" }"#),
         ("['ring', 'ring'], for: 5", r#""5ms""#),
     ];
@@ -25,6 +29,8 @@ fn one_mistake_gives_one_error_with_the_fix() {
         ("system: { pre_vote: true, check_quorum: true }", r#"{ "whitewater": { "pre_vote": true } }"#),
         ("pre_vote: true, system: { whitewater: { pre_vote: false } }", "set twice"),
         ("loss: 0.1, loss: 0.2", "set twice"),
+        ("timeline: [{ when: { sent: {} }, do: { crash: { node: 'Sender' } } }]", "`sender`?"),
+        ("timeline: [{ when: { sent: {} }, do: { crash: { node: 'reciever' } } }]", "`receiver`?"),
         ("snapshot_threshold: 50", r#""snapshot_every": 50"#),
         ("initial: { n1: { term: 1 } }", r#""start": [{ "node""#),
         ("regions: { east: ['n1', 'n2'], west: ['n3'] }", r#""rtt": {"#),
@@ -65,5 +71,16 @@ fn relatives_of_consul_are_told_how_far_its_preset_applies() {
     for (product, setting) in [("vault", "performance_multiplier"), ("Nomad", "raft_multiplier")] {
         let errors = parse(&format!("preset: '{product}'"), &[]).unwrap_err();
         assert!(errors[0].help.as_ref().is_some_and(|help| help.contains(setting)), "{errors:?}");
+    }
+}
+
+#[test]
+fn common_kinds_of_messages_may_be_written_in_snake_case() {
+    let drop = |kind: &str| parse(&format!("timeline: [{{ at: '1s', do: {{ drop: {{ kind: '{kind}' }} }} }}]"), &[]);
+    for (snake_case, name) in
+        [("timeout_now", "TimeoutNow"), ("pre_vote_reply", "PreVoteReply"), ("read_index", "ReadIndex")]
+    {
+        assert_eq!(drop(snake_case).unwrap().plan(1).timeline, drop(name).unwrap().plan(1).timeline);
+        assert!(drop("gossip").unwrap_err()[0].help.as_ref().is_some_and(|help| help.contains(name)));
     }
 }
