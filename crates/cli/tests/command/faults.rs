@@ -183,3 +183,11 @@ fn overview_marks_an_unfinished_disk_replacement() {
     let fields = r#"system: { whitewater: { members: 3 } }, timeline: [{ at: "4999ms", do: { replace_disk: { node: "n1" } } }]"#;
     assert_says(&output_of(&folder_with("replacement", fields), "run a.json", 0), &["cut short on n1 at 5s"]);
 }
+
+#[test]
+fn timer_of_one_node_is_refused_with_a_pointer_to_drift() {
+    for option in ["election_timeout: '1s-2s'", "election_timeout: 1000", "heartbeat: '1s'", "heartbeat: 50"] {
+        let folder = folder_with("own-timer", &format!("system: {{ whitewater: {{ n3: {{ {option} }} }} }}"));
+        assert_says(&output_of(&folder, "run a.json", 2), &["all nodes share", "drift"]);
+    }
+}

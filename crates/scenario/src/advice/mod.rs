@@ -138,6 +138,14 @@ fn for_timeout(json: &str) -> Advice {
     )
 }
 
+/// What to write instead of the option `name`, if that is one of the scenario's timers.
+#[must_use]
+pub fn shared_timer_help(name: &str) -> Option<&'static str> {
+    ["election_timeout", "heartbeat"].contains(&name).then_some(
+        r#"set it at the top level; to slow one node's timers, use { "drift": { "node": "n3", "rate": 0.5 } } with "standing": true"#,
+    )
+}
+
 /// Splits a message such as "unknown field `a`, expected one of `b`, `c`" into the unknown name and the known ones.
 pub(crate) fn unknown_name(message: &str) -> Option<(&str, Vec<&str>)> {
     let mut words = message.strip_prefix("unknown ")?.split('`').skip(1).step_by(2);
@@ -338,7 +346,17 @@ impl Mistake<'_> {
         }
     }
 
+    /// The advice for a timer of the scenario that is written as an option of the system.
+    fn for_timer_option(&self) -> Option<Advice> {
+        let ["system", _, .., name] = self.fields[..] else { return None };
+        let help = shared_timer_help(name)?;
+        Some(Advice::instead(&format!("all nodes share `{name}`"), help))
+    }
+
     fn for_value(&self) -> Advice {
+        if let Some(advice) = self.for_timer_option() {
+            return advice;
+        }
         if let Some(help) =
             self.fields.last().and_then(|field| self.for_switch(field)).or_else(|| self.for_number())
         {

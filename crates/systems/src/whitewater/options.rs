@@ -6,7 +6,7 @@ use crate::whitewater::habits::{HABIT_NAMES, HabitOptions};
 use whitewater_check::types::{Command, Nanos};
 use whitewater_raft::features::Features;
 use whitewater_raft::types::{Entry, NodeId};
-use whitewater_scenario::internal::likely_names;
+use whitewater_scenario::internal::{likely_names, shared_timer_help};
 use whitewater_scenario::internal::{DISRUPTION_OPTION, members_imply_check_quorum};
 use whitewater_scenario::plan::{MEMBERS_OPTION, SystemConfig};
 use whitewater_sim::effects::Sizes;
@@ -184,6 +184,9 @@ impl Options {
             }
             _ if HABIT_NAMES.contains(&name) => self.habits.set(name, value)?,
             _ => {
+                if let Some(help) = shared_timer_help(name) {
+                    return Err(Unsupported(format!("all nodes share `{name}`; {help}")));
+                }
                 let names = [&OPTION_NAMES[..], &HABIT_NAMES].concat();
                 let likely = likely_names(name, &names).join("` or `");
                 if !likely.is_empty() {
