@@ -1,6 +1,6 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
-pub use crate::advice::{MESSAGE_TRIGGER, shared_timer_help};
+pub use crate::advice::{MESSAGE_TRIGGER, find_markdown_fence, shared_timer_help};
 pub use crate::bytes::format_bytes;
 pub use crate::file::condition::ALWAYS_TRUE;
 pub use crate::file::expect::parse_measure_value;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
+use whitewater_scenario::internal::find_markdown_fence;
 use whitewater_scenario::predicate::closest_match;
 use whitewater_scenario::scenario::Diagnostic;
 
@@ -28,6 +29,11 @@ impl<'a> TomlReader<'a> {
             Ok(table) => return Some(Spanned::new(table.span(), DeValue::Table(table.into_inner()))),
             Err(error) => error,
         };
+        if let Some(fence) = find_markdown_fence(self.text) {
+            let help = "remove its lines, and any text around the TOML".to_owned();
+            self.record_error(fence, "this is a Markdown code fence", Some(help));
+            return None;
+        }
         let mut error =
             Diagnostic::at(self.file, self.text, error.span().unwrap_or(0..0), error.message(), None);
         error.help = syntax_help(&error.source_line).map(str::to_owned);

@@ -191,3 +191,11 @@ fn timer_of_one_node_is_refused_with_a_pointer_to_drift() {
         assert_says(&output_of(&folder, "run a.json", 2), &["all nodes share", "drift"]);
     }
 }
+
+#[test]
+fn markdown_fence_in_a_project_file_is_named() {
+    for text in ["```toml\nscenarios = []\n```\n", "Here it is:\n\n```\nscenarios = []\n```\n"] {
+        let folder = temp_dir_with("faults-fence", &[("whitewater.toml", text)]);
+        assert_says(&output_of(&folder, "check", 2), &["this is a Markdown code fence"]);
+    }
+}

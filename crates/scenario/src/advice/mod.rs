@@ -2,6 +2,7 @@
 
 mod syntax;
 
+pub use syntax::find_markdown_fence;
 pub(crate) use syntax::for_syntax;
 
 use crate::duration::{self, DisplayDuration};

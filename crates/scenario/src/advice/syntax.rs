@@ -1,20 +1,26 @@
 //! Recognises the common ways in which a text is not JSON.
 
 use crate::syntax::problem::Problem;
+use std::ops::Range;
+
+/// The backticks of the first line that opens or closes a block of code in Markdown.
+#[must_use]
+pub fn find_markdown_fence(text: &str) -> Option<Range<usize>> {
+    let begins_line = |start: &usize| {
+        let indent = text[..*start].rsplit('\n').next().unwrap_or_default();
+        indent.trim_start_matches('\u{feff}').trim().is_empty()
+    };
+    text.match_indices("```").map(|(start, _)| start).find(begins_line).map(|start| start..start + 3)
+}
 
 /// A better error than the JSON parser's, which stopped at `offset`.
 pub(crate) fn for_syntax(text: &str, offset: usize) -> Option<Problem> {
     let problem = |range, message: &str, help: String| {
         Some(Problem { help: Some(help), ..Problem::new(range, message) })
     };
-    if let Some(start) = text.match_indices("```").map(|(start, _)| start).find(|start| {
-        text[..*start]
-            .rsplit('\n')
-            .next()
-            .is_some_and(|indent| indent.trim_start_matches('\u{feff}').trim().is_empty())
-    }) {
+    if let Some(fence) = find_markdown_fence(text) {
         return problem(
-            start..start + 3,
+            fence,
             "this is a Markdown code fence",
             "remove its lines, and any text around the JSON".to_owned(),
         );
