@@ -199,3 +199,11 @@ fn markdown_fence_in_a_project_file_is_named() {
         assert_says(&output_of(&folder, "check", 2), &["this is a Markdown code fence"]);
     }
 }
+
+#[test]
+fn only_the_entry_that_blocked_the_others_is_said_to_have_never_run() {
+    let timeline = r#"timeline: [{ when: "term > 9", do: ["ring", "heal"] }, { after: "1ms", do: "ring" }]"#;
+    let text = output_of(&folder_with("blocked", timeline), "run a.json", 3);
+    assert_eq!(text.matches("never ran").count(), 1, "{text}");
+    assert_says(&text, &["timeline action 1 never ran", "actions 2 to 3 were waiting for it"]);
+}

@@ -51,7 +51,7 @@ fn verdict_explains_why_a_timeline_action_never_ran() {
         unmet_expectation.unwrap().measured
     };
     let expected_message = "timeline action 2 (\"Somebody leads.\") never ran: it was still waiting for `leader elected` \
-         at the end of `run_for`; timeline action 3 never ran: it was waiting for action 2";
+         at the end of `run_for`; action 3 was waiting for it";
     assert_eq!(failure_message(timeline), expected_message);
     let too_late_message = failure_message(vec![conditional_action("term == 1", 500 * MS, None)]);
     assert_eq!(

@@ -97,28 +97,31 @@ impl Timeline {
     }
 
     /// Describes each action that never ran: its 1-based number, its comment in the scenario, and the
-    /// reason why it did not run.
+    /// reason why it did not run. The actions that only waited for such a one are listed with it.
     pub(crate) fn describe_actions_not_run(&self, plan: &Plan) -> Vec<String> {
-        let unexecuted_indexes = (0..plan.timeline.len())
-            .filter(|&action_index| self.action_states[action_index] != ActionState::Done);
-        let describe_action = |action_index: usize| {
-            let comment = plan.timeline[action_index].note.as_ref();
+        let is_undone = |index: usize| self.action_states[index] != ActionState::Done;
+        let waits_for_previous = |index: &usize| {
+            *index > 0 && is_undone(index - 1) && matches!(plan.timeline[*index].due, Trigger::When(..))
+        };
+        let describe_action = |index: usize| {
+            let comment = plan.timeline[index].note.as_ref();
             let comment = comment.map_or_else(String::new, |comment| {
                 format!(" (\"{}\")", comment.replace(is_terminal_control, " "))
             });
-            format!(
-                "timeline action {}{comment} never ran: {}",
-                action_index + 1,
-                self.reason_not_run(plan, action_index)
-            )
+            let number = index + 1;
+            let blocked = match (index + 1..plan.timeline.len()).take_while(waits_for_previous).count() {
+                0 => String::new(),
+                1 => format!("; action {} was waiting for it", number + 1),
+                count => format!("; actions {} to {} were waiting for it", number + 1, number + count),
+            };
+            format!("timeline action {number}{comment} never ran: {}{blocked}", self.reason_not_run(plan, index))
         };
-        unexecuted_indexes.map(describe_action).collect()
+        let blockers = (0..plan.timeline.len()).filter(|index| is_undone(*index) && !waits_for_previous(index));
+        blockers.map(describe_action).collect()
     }
 
-    /// Explains why an action never ran.
+    /// Explains why an action never ran, although it did not have to wait for the previous one.
     fn reason_not_run(&self, plan: &Plan, action_index: usize) -> String {
-        let has_previous_action_run =
-            action_index == 0 || self.action_states[action_index - 1] == ActionState::Done;
         let condition_text = self
             .message_triggers
             .of_entry(action_index)
@@ -140,9 +143,6 @@ impl Timeline {
                 .to_owned(),
             (Trigger::When(..) | Trigger::Whenever(..), ActionState::AwaitingCondition) => {
                 format!("it was still waiting for `{condition_text}` at the end of `run_for`")
-            }
-            (Trigger::When(..), _) if !has_previous_action_run => {
-                format!("it was waiting for action {action_index}")
             }
             (Trigger::When(_, delay), _)
                 if self.trigger_conditions[action_index] == Some(ALWAYS_TRUE.into()) =>
