@@ -18,6 +18,9 @@ const MEMORY_CHECK_THRESHOLD_BYTES: u64 = 32 << 20;
 const BYTES_PER_OPERATION: u64 = 256;
 const BYTES_PER_LOG_ENTRY: u64 = 32;
 
+/// The estimated memory use of one request or response that a fault holds or delays.
+const BYTES_PER_CLIENT_MESSAGE: u64 = 160;
+
 /// The memory use of one session in a snapshot's copy of a state machine. A value takes less.
 const BYTES_PER_COPIED_ITEM: u64 = 24;
 
@@ -50,6 +53,7 @@ impl MemoryGuard {
     pub(crate) fn has_memory_to_grow(&mut self, environment: &Environment) -> bool {
         let trace_record_count = environment.trace.records().len() as u64;
         let estimated_bytes = environment.checks.retained_operation_count() * BYTES_PER_OPERATION
+            + environment.client_message_count() as u64 * BYTES_PER_CLIENT_MESSAGE
             + environment.uncompacted_entry_count() * BYTES_PER_LOG_ENTRY
             + environment.state_machines.copied_item_count * BYTES_PER_COPIED_ITEM
             + trace_record_count * self.bytes_per_trace_record;

@@ -29,6 +29,14 @@ fn run_with_memory_limit(
 }
 
 #[test]
+fn held_requests_count_towards_the_memory_of_a_run() {
+    let hold = r#"timeline=[{"at":"1s","do":{"hold":{"kind":"client_request"}}}]"#;
+    let clients_json = r#"{ "count": 10, "every": "50ms" }"#;
+    let (exit_code, text) = run_with_memory_limit(256, "memory-held", clients_json, &format!("run load.json --set {hold}"));
+    assert!(exit_code == Some(3) && text.contains("simulator limit reached"), "{exit_code:?}: {text}");
+}
+
+#[test]
 #[ignore = "slow"]
 fn out_of_memory_run_fails_and_is_not_reported_as_nondeterministic() {
     let clients_json = r#"{ "count": 50, "think": "1ms" }"#;

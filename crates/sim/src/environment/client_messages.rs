@@ -109,6 +109,11 @@ impl Environment {
         self.schedule(latency, arrival);
     }
 
+    /// The number of requests and responses that are in flight or held.
+    pub(crate) fn client_message_count(&self) -> usize {
+        self.requests.used_slot_count() + self.responses.used_slot_count()
+    }
+
     pub(super) fn trace_lost_response(&mut self, from: NodeId, command: Command) {
         self.trace_node_event(from, RecordKind::AnswerLost, command_trace_detail(Some(command), 0));
     }
