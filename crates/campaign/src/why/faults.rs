@@ -8,7 +8,7 @@ use crate::why::priority::Priority;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::internal::StagedValue;
+use whitewater_sim::internal::{FaultEffect, StagedValue};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
 /// The explanation line for a crash lists the individual unsynced writes only if there are at most
@@ -239,7 +239,7 @@ impl Explainer<'_> {
                 let role_clause = if self.was_leader_at_crash(pos) { " while leader" } else { "" };
                 format!("{node} is crashed by the recovery check{role_clause}")
             }
-            (false, _) => format!("{node} crashes"),
+            (false, _) => format!("{node} {}", self.describe_exit(pos)),
         };
         let partial_write_clause = self.describe_partial_write(pos);
         let data_loss_clause = match lost_state_text {
@@ -250,6 +250,22 @@ impl Explainer<'_> {
             None => self.describe_lost_writes(pos),
         };
         self.add_line(priority, pos, "", (LineTopic::Crash, cause_text + &data_loss_clause));
+    }
+
+    /// Names the fault behind the crash record at `pos`, which `kill` and `stop` leave too.
+    fn describe_exit(&self, pos: usize) -> &'static str {
+        let Record { node, time, .. } = *self.record_at(pos);
+        // A restart at the same instant ends one period, and the next may begin then.
+        let mut causes = self.recording.periods.faults.iter().filter(|fault| {
+            fault.nodes == node.bit()
+                && (fault.start..=fault.end).contains(&time)
+                && matches!(fault.effect, FaultEffect::Crash | FaultEffect::Kill | FaultEffect::Stop)
+        });
+        match causes.next_back().map(|fault| &fault.effect) {
+            Some(FaultEffect::Kill) => "is killed",
+            Some(FaultEffect::Stop) => "is stopped",
+            _ => "crashes",
+        }
     }
 
     /// Returns a clause such as ` and loses 2 unsynced writes` for the crash at trace position `crash_pos`.

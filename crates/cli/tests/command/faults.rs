@@ -214,13 +214,12 @@ fn explanation_calls_a_fault_by_its_own_name() {
         [("restore", "disk is restored from a backup"), ("kill", "n1 is killed"), ("stop", "n1 is stopped")]
     {
         let fields = format!(
-            r#"{WRITERS}, beyond_raft: true, expect: [{{ sometimes: "term > 9" }}], timeline: [
+            r#"{WRITERS}, beyond_raft: true, expect: [{{ eventually: "term > 9 within 1s of fault" }}], timeline: [
                 {{ at: "1s", do: {{ backup: {{ node: "n1" }} }} }},
-                {{ at: "3s", do: {{ {action}: {{ node: "n1" }} }}, for: "100ms" }}]"#
+                {{ at: "3s", id: "fault", do: {{ {action}: {{ node: "n1" }} }}, for: "100ms" }}]"#
         );
         let text = output_of(&folder_with("own-name", &fields), "run a.json -v", 3);
-        let words = Vec::from_iter(text.split_whitespace()).join(" ");
-        assert!(words.contains(phrase) && !words.contains("wiped") && !words.contains("a wipe"), "{text}");
+        assert!(text.contains(phrase) && !text.contains("wiped") && !text.contains("a wipe"), "{text}");
     }
 }
 
@@ -358,4 +357,20 @@ fn missed_expectation_of_the_suite_is_put_in_words_and_has_steps() {
     let text = output_of(&folder_with("suite", ""), &format!("fuzz suite/busy-transfer --seeds 1 --set {lost}"), 3);
     assert_says(&text, &["Leadership must move to a healthy follower", "is asked to transfer leadership"]);
     assert!(!text.contains("expected `leader"), "{text}");
+}
+
+#[test]
+fn explanation_calls_a_fault_by_its_own_name() {
+    for (action, phrase) in
+        [("restore", "disk is restored from a backup"), ("kill", "n1 is killed"), ("stop", "n1 is stopped")]
+    {
+        let fields = format!(
+            r#"{WRITERS}, beyond_raft: true, expect: [{{ sometimes: "term > 9" }}], timeline: [
+                {{ at: "1s", do: {{ backup: {{ node: "n1" }} }} }},
+                {{ at: "3s", do: {{ {action}: {{ node: "n1" }} }}, for: "100ms" }}]"#
+        );
+        let text = output_of(&folder_with("own-name", &fields), "run a.json -v", 3);
+        let words = Vec::from_iter(text.split_whitespace()).join(" ");
+        assert!(words.contains(phrase) && !words.contains("wiped") && !words.contains("a wipe"), "{text}");
+    }
 }

@@ -169,7 +169,8 @@ impl Recovery {
                 && view.largest_connected_quorum(healthy_nodes & !wiped_nodes) == 0;
             return (wiped_nodes != 0 && quorum_needs_wiped_node).then(|| {
                 format!(
-                    "a wipe erased the log and configuration of {}, and the others do not form a quorum",
+                    "{} the log and configuration of {}, and the others do not form a quorum",
+                    describe_loss(view, wiped_nodes),
                     format_node_set(wiped_nodes)
                 )
             });
@@ -186,11 +187,17 @@ impl Recovery {
         wipe_explains_stall.then(|| {
             let (wiped_text, stall_text) = (format_node_set(wiped_nodes), self.describe_stall(view));
             format!(
-                "a wipe erased the log of {wiped_text}, and a leader need not resend acknowledged entries; \
-                 {stall_text}"
+                "{} the log of {wiped_text}, and a leader need not resend acknowledged entries; {stall_text}",
+                describe_loss(view, wiped_nodes)
             )
         })
     }
+}
+
+/// Names the fault that took the logs of `nodes`, with its verb.
+fn describe_loss(view: &ClusterView<'_>, nodes: u64) -> &'static str {
+    let mut losses = view.disk_wipes.iter().filter(|wipe| nodes & wipe.node.bit() != 0);
+    if losses.all(|wipe| wipe.is_restore) { "a restore rolled back" } else { "a wipe erased" }
 }
 
 /// Returns true if every quorum that could replace `leader` includes a node that still hears from `leader`, and so

@@ -8,4 +8,6 @@ pub(crate) struct DiskWipe {
     pub node: NodeId,
     pub term: Term,
     pub last_index: Index,
+    /// Whether a backup took the disk's place.
+    pub is_restore: bool,
 }

@@ -323,7 +323,7 @@ impl Explainer<'_> {
                     self.add_fault_line(pos, format!("{node}'s disk starts failing"))
                 }
                 (RecordKind::Disk(DiskState::Wiped), _) => {
-                    self.add_fault_line(pos, format!("{node}'s disk is wiped"))
+                    self.add_fault_line(pos, format!("{node}'s disk is {}", self.describe_disk_loss(pos)))
                 }
                 (_, TraceEvent::Partitioned { partition }) => {
                     self.add_line(priority, pos, "", describe_partition(partition))

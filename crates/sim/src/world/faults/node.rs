@@ -386,6 +386,7 @@ impl<S: System> World<S> {
                 node,
                 term: disk.hard_state().term,
                 last_index: disk.last_index(),
+                is_restore: false,
             });
         }
         disk.wipe();

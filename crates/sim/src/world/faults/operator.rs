@@ -169,6 +169,7 @@ impl<S: System> World<S> {
                 node,
                 term: disk.hard_state().term,
                 last_index: disk.last_index(),
+                is_restore: true,
             });
         }
         disk.restore(image);
