@@ -17,6 +17,9 @@ pub use crate::sections::component::{ComponentRunReport, component_failure_name}
 pub use crate::sections::headline::{FailureSection, failure_name};
 pub use whitewater_campaign::internal::RunOutput;
 
+use crate::outcome::test_report::TestReport;
+use crate::sections::totals::{sum_totals, totals_of_scenarios};
+use crate::text::styled::StyledText;
 use whitewater_check::types::Nanos;
 use whitewater_components::internal::ComponentResults;
 
@@ -24,6 +27,12 @@ use whitewater_components::internal::ComponentResults;
 #[must_use]
 pub fn format_time(time: Nanos) -> String {
     crate::format::format_time(time)
+}
+
+/// Formats the totals over all runs of a report.
+#[must_use]
+pub fn totals_text(report: &TestReport) -> StyledText {
+    totals_of_scenarios(&sum_totals(&report.record.summaries), &report.record.subjects)
 }
 
 /// Formats the JSON line with the results of a state machine or a log store.

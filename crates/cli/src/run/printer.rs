@@ -19,7 +19,8 @@ use whitewater_report::scenario_line::Columns;
 use whitewater_report::styled::StyledText;
 use whitewater_report::subject::Subject;
 use whitewater_report::test_report::TestReport;
-use whitewater_report::totals::{determinism_summary, sum_totals, totals_text};
+use whitewater_report::totals::determinism_summary;
+use whitewater_report::internal::totals_text;
 use whitewater_report::trace::LogSource;
 use whitewater_sim::internal::RunDetails;
 use whitewater_sim::trace::NodeLog;
@@ -167,7 +168,7 @@ pub(super) fn final_summary(
     let summaries = &report.record.summaries;
     let mut text = StyledText::new();
     if verbosity == Verbosity::Verbose {
-        text.append(totals_text(&sum_totals(summaries)))
+        text.append(totals_text(report))
             .append(admin_request_totals(summaries))
             .append(report.omitted_probe_lines());
     }

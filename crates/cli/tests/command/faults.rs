@@ -374,3 +374,26 @@ fn explanation_calls_a_fault_by_its_own_name() {
         assert!(words.contains(phrase) && !words.contains("wiped") && !words.contains("a wipe"), "{text}");
     }
 }
+
+#[test]
+fn fault_is_counted_under_its_own_name() {
+    for (name, arguments) in [
+        ("throttle", "node: 'n1', link_rate: '1MB/s'"),
+        ("slow_link", "node: 'n1', latency: '5ms'"),
+        ("slow_disk", "node: 'n1', sync: '5ms'"),
+        ("kill", "node: 'n1'"),
+        ("stop", "node: 'n1'"),
+        ("cut_quorum", "node: 'n1'"),
+        ("drop", "kind: 'append_entries'"),
+        ("straggle", "kind: 'append_entries'"),
+    ] {
+        let fields = format!(
+            "capacity: {{ link_rate: '9MB/s' }}, timeline: [{{ at: '1s', do: {{ {name}: {{ {arguments} }} }}, for: '99ms' }}]"
+        );
+        let folder = folder_with("counts", &fields);
+        for command in ["run a.json -v", "fuzz a.json --seeds 1 -v"] {
+            let text = output_of(&folder, command, 0);
+            assert_eq!(text.matches(&format!(" {name} 1 ")).count(), 2, "{text}");
+        }
+    }
+}

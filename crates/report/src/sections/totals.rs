@@ -4,6 +4,10 @@
 //! (notable events, such as a split vote) that no run reached.
 
 use crate::subject::Subject;
+use std::collections::{BTreeMap, BTreeSet};
+use whitewater_scenario::family::Family;
+use whitewater_scenario::internal::{LinkEffect, action_of, chaos_actions};
+use whitewater_scenario::plan::{Action, AdminRequest, Interference, TrafficAction};
 use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{Style, StyledText, labeled_list};
 use whitewater_campaign::summary::{ScenarioStatus, Summary, Totals};
@@ -125,6 +129,11 @@ pub(crate) fn determinism_line(runs: u64, diverged_runs: u64) -> StyledText {
 /// Formats the totals over all runs: counters, faults, coverage markers and liveness checks.
 #[must_use]
 pub fn totals_text(totals: &Totals) -> StyledText {
+    totals_of_scenarios(totals, &[])
+}
+
+/// Like [`totals_text`], with the faults named as in these scenarios.
+pub(crate) fn totals_of_scenarios(totals: &Totals, subjects: &[Subject]) -> StyledText {
     let mut total_line_counts =
         vec![pluralize(totals.runs, "run"), pluralize(totals.commits, "client command")];
     total_line_counts.extend(
@@ -137,7 +146,7 @@ pub fn totals_text(totals: &Totals) -> StyledText {
         !TOTAL_LINE_EVENTS.iter().any(|(total_line_event, _)| total_line_event.name() == *coverage_marker)
     });
     let mut output = labeled_list("Total:   ", total_line_counts);
-    output.append(fault_counts_line("Faults:  ", totals));
+    output.append(fault_counts_line("Faults:  ", totals, subjects));
     output.append(labeled_list(
         "Markers: ",
         other_event_counts
@@ -149,13 +158,50 @@ pub fn totals_text(totals: &Totals) -> StyledText {
 }
 
 /// Formats `label` followed by the number of faults of each kind. Empty if no fault was injected.
-pub(crate) fn fault_counts_line(label: &str, totals: &Totals) -> StyledText {
-    labeled_list(
-        label,
-        totals
-            .faults_by_kind()
-            .map(|(fault_kind, count)| format!("{} {}", fault_kind.name(), format_number(count))),
-    )
+/// A kind may cover several actions, so it gets the names of those that the scenarios have, as in `crash/kill 5`.
+pub(crate) fn fault_counts_line(label: &str, totals: &Totals, subjects: &[Subject]) -> StyledText {
+    let mut names_by_kind: BTreeMap<Family, BTreeSet<&str>> = BTreeMap::new();
+    for subject in subjects {
+        let plan = subject.scenario.plan(subject.seeds.first());
+        let random_actions = chaos_actions(&plan).map(|(_, action)| action);
+        for (kind, name) in plan.actions().map(action_of).chain(random_actions).filter_map(counted_as) {
+            names_by_kind.entry(kind).or_default().insert(name);
+        }
+    }
+    let describe = |(kind, count): (Family, u64)| {
+        let names = names_by_kind.get(&kind).map(|names| Vec::from_iter(names.iter().copied()).join("/"));
+        format!("{} {}", names.as_deref().unwrap_or(kind.name()), format_number(count))
+    };
+    labeled_list(label, totals.faults_by_kind().map(describe))
+}
+
+/// The kind of fault under which an action is counted, and its own name.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the other actions have the name of their kind")]
+fn counted_as(action: &Action) -> Option<(Family, &'static str)> {
+    let name = match action {
+        Action::Administer(_, AdminRequest::ReplaceDisk) => return Some((Family::Wipe, "replace_disk")),
+        Action::Administer(_, AdminRequest::SwapDisk) => return Some((Family::Wipe, "swap_disk")),
+        Action::Administer(_, AdminRequest::Restore(_)) => "restore",
+        Action::Administer(_, AdminRequest::RestartWith(_)) => "restart",
+        Action::Intercept(_, interference) | Action::Traffic(TrafficAction::Intercept(_, interference)) => {
+            match interference {
+                Interference::Drop => "drop",
+                Interference::Hold => "hold",
+                Interference::Delay(_) => "delay",
+                Interference::Duplicate(_) => "duplicate",
+            }
+        }
+        Action::Traffic(TrafficAction::Straggle(_)) => "straggle",
+        Action::Traffic(TrafficAction::DeliverCopy(_)) => "deliver_copy",
+        Action::Traffic(TrafficAction::CutQuorum(_)) => "cut_quorum",
+        Action::Traffic(TrafficAction::Throttle(_)) => "throttle",
+        Action::Traffic(TrafficAction::Links(fault)) if matches!(fault.effect, LinkEffect::Slow(_)) => "slow_link",
+        Action::Traffic(TrafficAction::SlowDisk(..)) => "slow_disk",
+        Action::Traffic(TrafficAction::Stop(_)) => "stop",
+        Action::Traffic(TrafficAction::Kill(_)) => "kill",
+        _ => action.fault_kind()?.name(),
+    };
+    Some((action.fault_kind()?, name))
 }
 
 /// Formats a line that lists the notable events (coverage markers) that occurred in no run, or
@@ -198,7 +244,6 @@ pub(crate) fn pluralize_with_es(count: u64, noun: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use whitewater_scenario::family::Family;
 
     #[test]
     fn scenario_count_line_omits_results_with_zero_scenarios() {

@@ -13,7 +13,7 @@ use crate::sections::failure_groups::{
 use crate::sections::headline::{FailureSection, Severity, join_by_severity};
 use crate::sections::scenario::{Verbosity, scenario_result};
 use crate::sections::scenario_line::Columns;
-use crate::sections::totals::{sum_totals, totals_text};
+use crate::sections::totals::{sum_totals, totals_of_scenarios};
 use crate::text::styled::StyledText;
 use std::slice;
 use whitewater_campaign::internal::recovery_crashes;
@@ -47,7 +47,7 @@ impl TestReport {
         }
         if verbose && !subjects.is_empty() {
             output
-                .append(totals_text(&sum_totals(summaries)))
+                .append(totals_of_scenarios(&sum_totals(summaries), subjects))
                 .append(admin_request_totals(summaries))
                 .append(determinism_summary(summaries));
             output.append(self.omitted_probe_lines());
