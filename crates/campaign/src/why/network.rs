@@ -7,7 +7,9 @@ use crate::why::priority::Priority;
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
+use whitewater_scenario::plan::Interference;
 use whitewater_sim::decoded::{LinkState, Partition};
+use whitewater_sim::internal::{FaultEffect, FaultedMessages};
 use whitewater_sim::trace::{PartitionShape, Record, RecordKind};
 
 impl Explainer<'_> {
@@ -87,7 +89,7 @@ impl Explainer<'_> {
     pub(super) fn add_message_loss_lines(&mut self, positions: BTreeSet<usize>) {
         let mut cut_links = BTreeMap::new();
         let (mut link_state, mut applied_up_to) = (LinkState::after_records(&[]), 0);
-        let mut undelivered_by_sender: BTreeMap<(NodeId, &str), Vec<usize>> = BTreeMap::new();
+        let mut undelivered_by_sender: BTreeMap<(NodeId, &str, String), Vec<usize>> = BTreeMap::new();
         for pos in positions {
             let record = self.record_at(pos);
             let Some(link) = undelivered_endpoints(record) else { continue };
@@ -106,7 +108,8 @@ impl Explainer<'_> {
             } else {
                 let fault_text =
                     if matches!(record.what, RecordKind::Held(_)) { "delayed" } else { "dropped" };
-                undelivered_by_sender.entry((link.0, fault_text)).or_default().push(pos);
+                let messages = self.describe_filtered_messages(record);
+                undelivered_by_sender.entry((link.0, fault_text, messages)).or_default().push(pos);
             }
         }
         for (link, pos) in cut_links {
@@ -127,7 +130,7 @@ impl Explainer<'_> {
                 describe_partition(partition) + &duration_clause.unwrap_or_default(),
             );
         }
-        for ((sender, fault_text), positions) in undelivered_by_sender {
+        for ((sender, fault_text, messages), positions) in undelivered_by_sender {
             let receiver_names = format_nodes(
                 positions.iter().fold(0, |node_mask, pos| node_mask | self.record_at(*pos).peer.bit()),
             );
@@ -138,11 +141,32 @@ impl Explainer<'_> {
                     self.fields.format_message(first_message)
                 ),
                 message_count => format!(
-                    "{sender}'s messages to {receiver_names} are {fault_text} ({message_count} messages)"
+                    "{sender}'s {messages} to {receiver_names} are {fault_text} ({message_count} messages)"
                 ),
             };
             self.add_line(Priority::LOST_MESSAGE, positions[0], "", (LineTopic::Network, text));
         }
+    }
+
+    /// Names the messages that share the fate of this dropped or held one: `RequestVote messages` if the scenario's filter
+    /// has a kind. Without a filter, the kinds would only show what the node happened to send.
+    pub(super) fn describe_filtered_messages(&self, record: &Record) -> String {
+        let filters = self.recording.periods.faults.iter().filter_map(|fault| {
+            let messages = match (&fault.effect, record.what) {
+                (FaultEffect::Intercept(messages, Interference::Drop), RecordKind::Dropped(_))
+                | (FaultEffect::Intercept(messages, Interference::Hold), RecordKind::Held(_))
+                | (FaultEffect::Straggle(messages, _), RecordKind::Dropped(_)) => messages,
+                _ => return None,
+            };
+            let is_selected = (fault.start..=fault.end).contains(&record.time)
+                && messages.from & record.node.bit() != 0
+                && messages.to & record.peer.bit() != 0
+                && messages.kind.is_none_or(|kind| record.what.message() == Some(kind))
+                && messages.term.is_none_or(|term| term == u64::from(record.term));
+            is_selected.then_some(messages)
+        });
+        let widest = filters.min_by_key(|messages| (messages.kind.is_some(), messages.term.is_some()));
+        widest.map_or_else(|| "messages".to_owned(), |messages| describe_filter(messages, "messages"))
     }
 
     /// Adds an explanation line if the message that arrives at trace position `arrival_pos` was duplicated,
@@ -192,6 +216,13 @@ fn undelivered_endpoints(record: &Record) -> Option<(NodeId, NodeId)> {
         RecordKind::Severed(_) => Some((record.peer, record.node)),
         _ => None,
     }
+}
+
+/// Puts the kind and the term that a filter selects around `noun`.
+pub(super) fn describe_filter(messages: &FaultedMessages, noun: &str) -> String {
+    let kind = messages.kind.map_or_else(String::new, |kind| format!("{} ", kind.name()));
+    let term = messages.term.map_or_else(String::new, |term| format!(" of term {term}"));
+    format!("{kind}{noun}{term}")
 }
 
 pub(super) fn describe_partition(partition: Partition) -> String {

@@ -249,12 +249,12 @@ fn fault_is_counted_under_its_own_name() {
 #[test]
 fn explanation_gives_each_fault_its_own_filter() {
     let fields = format!(
-        r#"{WRITERS}, timeline: [{{ at: "0s", do: {{ drop: {{ from: "n1", to: "n2" }} }}, standing: true }},
+        r#"{WRITERS}, timeline: [{{ at: "0s", do: {{ drop: {{ from: "n2" }} }}, standing: true }},
             {{ at: "0s", do: {{ drop: {{ kind: "append_entries_reply", from: "n3" }} }}, standing: true }},
             {{ at: "0s", do: {{ timeout: {{ node: "n1" }} }} }}]"#
     );
     let text = output_of(&folder_with("filters", &fields), "why a.json --set nodes=5 --bug waits-for-everybody", 3);
-    assert_says(&text, &["keeps dropping AppendEntries reply messages from n3 to", "; messages from n1 to n2"]);
+    assert_says(&text, &["keeps dropping AppendEntries reply messages from n3 to", "; messages from n2 to"]);
     for (fault, phrase) in [
         ("drop: { kind: 'append_entries', term: 1 }", "drops AppendEntries messages of term 1 for"),
         ("slow_link: { node: 'n1', one_way: 'out', latency: '99ms' }", "loses messages from n1 for"),
@@ -395,5 +395,26 @@ fn fault_is_counted_under_its_own_name() {
             let text = output_of(&folder, command, 0);
             assert_eq!(text.matches(&format!(" {name} 1 ")).count(), 2, "{text}");
         }
+    }
+}
+
+#[test]
+fn explanation_gives_each_fault_its_own_filter() {
+    let fields = format!(
+        r#"{WRITERS}, timeline: [{{ at: "0s", do: {{ drop: {{ from: "n1", to: "n2" }} }}, standing: true }},
+            {{ at: "0s", do: {{ drop: {{ kind: "append_entries_reply", from: "n3" }} }}, standing: true }},
+            {{ at: "0s", do: {{ timeout: {{ node: "n1" }} }} }}]"#
+    );
+    let text = output_of(&folder_with("filters", &fields), "why a.json --set nodes=5 --bug waits-for-everybody", 3);
+    assert_says(&text, &["keeps dropping AppendEntries reply messages from n3 to", "; messages from n1 to n2"]);
+    for (fault, phrase) in [
+        ("drop: { kind: 'append_entries', term: 1 }", "drops AppendEntries messages of term 1 for"),
+        ("slow_link: { node: 'n1', one_way: 'out', latency: '99ms' }", "loses messages from n1 for"),
+    ] {
+        let fields = format!(
+            r#"{WRITERS}, expect: [{{ measured: {{ what: "commit_latency", percent: 100, at_most: "90ms" }} }}],
+            timeline: [{{ at: "0s", do: {{ timeout: {{ node: "n1" }} }} }}, {{ at: "1s", do: {{ {fault} }}, for: "1s" }}]"#
+        );
+        assert_says(&output_of(&folder_with("filter", &fields), "why a.json", 3), &[phrase]);
     }
 }

@@ -5,6 +5,7 @@ use crate::recording::{Moment, Recording};
 use crate::text::pluralize;
 use crate::why::format::{NANOS_PER_MILLI, format_millis, format_node_list};
 use crate::why::liveness::obstacles::{Obstacle, Obstacles};
+use crate::why::network::describe_filter;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 use std::ops::Range;
@@ -308,8 +309,6 @@ pub(super) fn describe_interference(fault: &FaultPeriod, node_count: u8) -> Opti
     } else {
         return None;
     };
-    let kind =
-        messages.and_then(|messages| messages.kind).map_or(String::new(), |kind| format!("{} ", kind.name()));
     let side = |preposition, nodes: u64| {
         let is_all = nodes.count_ones() >= node_count.into();
         if is_all { String::new() } else { format!(" {preposition} {}", format_node_list(nodes)) }
@@ -318,14 +317,20 @@ pub(super) fn describe_interference(fault: &FaultPeriod, node_count: u8) -> Opti
         || match fault.effect {
             FaultEffect::Clog(Direction::In) => format!(" to {nodes}"),
             FaultEffect::Clog(Direction::Out) => format!(" from {nodes}"),
+            FaultEffect::CutLinks(links) | FaultEffect::SlowLinks(links) => match links.direction {
+                Direction::In => side("from", links.peers) + &side("to", links.nodes),
+                Direction::Out => side("from", links.nodes) + &side("to", links.peers),
+                Direction::Both => side("of", links.nodes) + &side("to and from", links.peers),
+            },
             _ => format!(" of {nodes}"),
         },
         |messages| side("from", messages.from) + &side("to", messages.to),
     );
+    let selected = |noun: &str| messages.map_or(noun.to_owned(), |messages| describe_filter(messages, noun));
     if messages.is_some_and(|messages| messages.is_single) {
-        return Some(format!("the scenario {verb} one {kind}message{nodes}"));
+        return Some(format!("the scenario {verb} one {}{nodes}", selected("message")));
     }
-    Some(format!("the scenario {verb} {kind}messages{nodes} for {length}"))
+    Some(format!("the scenario {verb} {}{nodes} for {length}", selected("messages")))
 }
 
 fn hindering_verb(interference: Interference) -> Option<&'static str> {

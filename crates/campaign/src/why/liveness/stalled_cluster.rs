@@ -11,14 +11,12 @@ use crate::why::liveness::chain::{Chain, Detail, MissingLink};
 use crate::why::liveness::duration::STALL_ELECTION_TIMEOUTS;
 use crate::why::liveness::late_replies::{lateness, timeout_clause};
 use crate::why::priority::Priority;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{NodeId, Term};
-use whitewater_scenario::plan::Interference;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::contract_types::Transferred;
 use whitewater_sim::decoded::{LinkState, TraceEvent};
-use whitewater_sim::internal::{FaultEffect, FaultPeriod};
 use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 use whitewater_sim::verdict::RecoveryOutcome;
@@ -300,19 +298,19 @@ impl Explainer<'_> {
                 .filter(|(_, record)| matches!(record.what, RecordKind::Dropped(_)))
         };
         let Some((first_pos, _)) = drops().next() else { return };
-        let links: BTreeSet<(NodeId, NodeId)> =
-            drops().map(|(_, record)| (record.node, record.peer)).collect();
-        let kinds =
-            BTreeSet::from_iter(drops().filter_map(|(_, record)| Some(record.what.message()?.name())));
-        // Without a filter by kind, the kinds only show what the nodes happened to send.
-        let drops_every_kind = |fault: &FaultPeriod| {
-            fault.end >= self.record_at(first_pos).time
-                && matches!(&fault.effect, FaultEffect::Intercept(messages, Interference::Drop) if messages.kind.is_none())
-        };
-        let is_filtered = !self.recording.periods.faults.iter().any(drops_every_kind);
-        let kinds = if is_filtered { format!("{} ", join_list(kinds)) } else { String::new() };
-        let links = links.into_iter().map(|(from, to)| format!("from {from} to {to}"));
-        let text = format!("the scenario keeps dropping {kinds}messages {}", join_list(links));
+        let mut links_by_filter: BTreeMap<String, BTreeSet<(NodeId, NodeId)>> = BTreeMap::new();
+        for (_, record) in drops() {
+            let messages = self.describe_filtered_messages(record);
+            links_by_filter.entry(messages).or_default().insert((record.node, record.peer));
+        }
+        let parts = links_by_filter.into_iter().map(|(messages, links)| {
+            let by_sender = Vec::from_iter(links);
+            let by_sender = by_sender.chunk_by(|a, b| a.0 == b.0).map(|links| {
+                format!("from {} to {}", links[0].0, join_list(links.iter().map(|(_, to)| to)))
+            });
+            format!("{messages} {}", Vec::from_iter(by_sender).join(", "))
+        });
+        let text = format!("the scenario keeps dropping {}", Vec::from_iter(parts).join("; "));
         self.add_line(Priority::PERMANENT_FAULT, first_pos, "", text);
     }
 
