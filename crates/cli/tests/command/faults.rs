@@ -418,3 +418,18 @@ fn explanation_gives_each_fault_its_own_filter() {
         assert_says(&output_of(&folder_with("filter", &fields), "why a.json", 3), &[phrase]);
     }
 }
+
+#[test]
+fn run_that_stops_before_its_expected_violation_names_the_waiver() {
+    let fields = r#"beyond_raft: true, expect: [{ violates: "leader_completeness" }], timeline: [
+        { at: "0s", do: { timeout: { node: "n1" } } },
+        { at: "300ms", do: { isolate: { node: "n3" } } },
+        { at: "310ms", id: "w", do: { request: { node: "n1", client: 1, what: { put: 0 } } } },
+        { when: "completed(w)", do: [{ wipe: { node: "n2" } }, { crash: { node: "n1" } }, "heal", { restart: { node: "n2" } }] }]"#;
+    let folder = folder_with("amnesia", fields);
+    let waiver = "--waive acknowledged_means_kept";
+    for command in ["run a.json", "fuzz a.json --seeds 1 --no-shrink"] {
+        assert_says(&output_of(&folder, command, 1), &[waiver]);
+    }
+    output_of(&folder, &format!("run a.json {waiver}"), 0);
+}

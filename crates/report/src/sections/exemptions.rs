@@ -1,9 +1,11 @@
 //! Formats waivers (properties that are not checked) and known failures (accepted failures) as text.
 
+use crate::subject::Subject;
 use crate::text::format::printable;
 use crate::text::styled::{Style, StyledText, Wrap};
 use whitewater_check::exemptions::{Cause, Exemptions, FailureFrequency, KnownFailure, Waiver};
 use whitewater_check::property::{Property, PropertyClass};
+use whitewater_scenario::plan::Expect;
 
 /// The maximum number of known failures that are listed individually. Beyond it, only their count
 /// is printed, so that the list does not hide the explanation of a failure.
@@ -69,6 +71,22 @@ pub(crate) fn waiver_hint(
     let names: Vec<&str> =
         [property].into_iter().chain(other_violated_properties).map(Property::name).collect();
     is_design_dependent(&property).then(|| format!("If by design: --waive {}", names.join(",")))
+}
+
+/// Suggests the waiver that lets a run continue towards the violation that its scenario expects. `None` unless `property`
+/// ends the run, and an expected one is not among the `violated` ones.
+pub(crate) fn expected_violation_hint(
+    subject: &Subject,
+    property: Property,
+    violated: impl Iterator<Item = Property>,
+) -> Option<String> {
+    let violated = Vec::from_iter(violated.chain([property]));
+    let ends_run = property.class() == PropertyClass::Outcome
+        && !matches!(property, Property::Progress | Property::Panicked);
+    let is_missing = |expectation: &Expect| matches!(expectation, Expect::Violates(other) if !violated.contains(other));
+    let is_written = subject.scenario.recorded_failure().is_none();
+    (ends_run && is_written && subject.scenario.plan(subject.seeds.first()).expect.iter().any(is_missing))
+        .then(|| format!("To run past this violation: --waive {}", property.name()))
 }
 
 /// Formats a hint as an indented, dimmed line. Empty if `hint` is `None`.

@@ -1,6 +1,6 @@
 //! Formats the failures of a scenario. Each failure ends with the command that reproduces it.
 
-use crate::sections::exemptions::{hint_line, waiver_hint};
+use crate::sections::exemptions::{expected_violation_hint, hint_line, waiver_hint};
 use crate::sections::explanation;
 use crate::sections::headline::{
     Severity, UNMET_EXPECTATION_HEADING, detail_line, fail_line, heading_for_details, join_by_severity,
@@ -154,6 +154,8 @@ impl ScenarioFailures<'_> {
                 &lines,
             ));
         }
+        let violated = verdict.violations().map(|violation| violation.property);
+        output.append(hint_line(expected_violation_hint(self.subject, first_violation.property, violated)));
         output.append(hint_line(waiver_hint(first_violation.property, self.summary.found.keys().copied())));
         output.append(replay_line(&self.subject.reproduce_command(verdict.seed)));
         Some((Severity::from_property(first_violation.property), output))

@@ -3,7 +3,7 @@
 //!
 //! By default, each violated property gets one heading, and only the most severe failure is explained.
 
-use crate::sections::exemptions::{hint_line, waiver_hint};
+use crate::sections::exemptions::{expected_violation_hint, hint_line, waiver_hint};
 use crate::sections::explanation::explanation_table;
 use crate::sections::failure::{ScenarioFailures, TraceMode};
 use crate::sections::headline::{
@@ -266,6 +266,8 @@ impl RepresentativeGroup<'_> {
             .capsule
             .as_ref()
             .map_or_else(|| self.subject.rerun_command(self.group.seed, ""), capsule_command);
+        let violated = self.violated_properties.iter().copied();
+        output.append(hint_line(expected_violation_hint(self.subject, self.group.property, violated)));
         output.append(hint_line(waiver_hint(self.group.property, self.violated_properties.iter().copied())));
         output.append(replay_line(&command));
         output
