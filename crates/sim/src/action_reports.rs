@@ -4,7 +4,7 @@ use crate::sightings::Sighting;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 use whitewater_check::observe::Kind;
-use whitewater_check::types::Nanos;
+use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::family::Family;
 use whitewater_scenario::plan::Plan;
 
@@ -36,16 +36,24 @@ pub enum NoEffect {
     TooFewMessages,
     /// No message matched.
     NoMessage,
+    /// A `swizzle` would have clogged its first node only after `run_for`.
+    TooLate,
     /// The cluster has one node.
     NoLink,
     /// The node has no such timer that the simulator can fire.
     NoTimer,
+    /// The node ignored its election timer, or reset it before it could handle the timeout.
+    NoElection,
     /// The node took no step in which it could crash.
     NoStep,
     /// A transfer named only the node that was asked.
     NoTransferTarget,
     /// The configuration was as requested already.
     SameMembers,
+    /// The system declares that it cannot make this membership change.
+    UnsupportedChange,
+    /// The change would leave no voter.
+    NoVoters,
     /// The node was not safely removed.
     UnsafeSwap,
     /// The client had no request to repeat.
@@ -64,6 +72,35 @@ pub enum NoEffect {
     NeverDue,
 }
 
+/// What a disk replacement is waiting for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DiskReplacementWait {
+    /// The node's removal is not committed.
+    Removal,
+    /// The given member has not applied the removal, and could still count the removed node's vote.
+    LaggingMember(NodeId),
+    /// The removed node and some lagging nodes would form a quorum of an earlier configuration.
+    StaleQuorumCatchUp,
+    /// The node still has messages in flight. A leader would take a delayed acknowledgement as proof
+    /// that the wiped node still has the entries.
+    InFlightMessages,
+    /// The node has a new disk, but not its former role.
+    Rejoin,
+}
+
+/// What an action waited for on one node, after it had run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ActionWait {
+    /// Its event was queued, because the node was paused.
+    Paused,
+    /// Its event was queued, because the node waited for a stalled disk.
+    StalledDisk,
+    /// A `stop` waited for another leader, until this time.
+    Handover(Nanos),
+    /// A `replace_disk` waited last for this, until it wiped the disk at this time or for good.
+    Replacement(DiskReplacementWait, Option<Nanos>),
+}
+
 /// What an entry of the timeline did, or a chaos rule in all of its actions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ActionReport {
@@ -75,6 +112,8 @@ pub struct ActionReport {
     pub names: Vec<(String, u64)>,
     /// When it was due, if it had to wait for its target.
     pub waited_since: Option<Nanos>,
+    /// What it waited for on each of its nodes, once it had them.
+    pub waits: Vec<(NodeId, ActionWait)>,
     /// The message that its `when` has waited for.
     pub fired_on: Option<Sighting>,
     /// Whether its `when` was true at once, through a marker from before the previous entry.
@@ -98,6 +137,16 @@ pub(crate) enum Origin {
     OtherAction,
 }
 
+/// A forced timeout in the inbox of its node. Only the step that handles it shows whether it has an effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct QueuedTimeout {
+    pub node: NodeId,
+    pub due: Nanos,
+    pub origin: Origin,
+    /// Whether its action has had an effect on another node.
+    pub is_counted: bool,
+}
+
 /// What the actions of one run did.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ActionReports {
@@ -113,6 +162,8 @@ pub struct ActionReports {
     pub is_complete: bool,
     /// How many nodes the recovery check crashed.
     pub recovery_crashes: u64,
+    /// At most one for each node, because a later one makes the earlier one stale.
+    pub(crate) queued_timeouts: Vec<QueuedTimeout>,
     /// The faults that had an effect.
     pub(crate) faults_by_kind: [u32; Family::COUNT],
 }
@@ -149,6 +200,15 @@ impl ActionReports {
         }
         if let Some(report) = self.of(origin) {
             report.no_effect = None;
+        }
+    }
+
+    /// Records what an entry of the timeline waits for on `node`, in place of what it waited for before.
+    pub(crate) fn record_wait(&mut self, origin: Origin, node: NodeId, wait: ActionWait) {
+        if let Origin::Timeline(index) = origin {
+            let waits = &mut self.timeline[index].waits;
+            waits.retain(|(other, _)| *other != node);
+            waits.push((node, wait));
         }
     }
 

@@ -104,7 +104,9 @@ impl ClusterPart<'_> {
         let most_severe_index = representative_group_indexes.first().copied();
         let (groups_to_shrink, groups_to_explain) = match self.is_suite {
             true if most_severe_index.is_none() => {
-                (Vec::new(), Vec::from_iter(groups.iter().position(is_storm)))
+                let example =
+                    groups.iter().position(is_storm).or_else(|| groups.iter().position(is_of_suite));
+                (Vec::new(), Vec::from_iter(example))
             }
             true => (Vec::from_iter(most_severe_index), representative_group_indexes),
             false => ((0..groups.len()).collect(), (0..groups.len()).collect()),
@@ -127,16 +129,17 @@ impl ClusterPart<'_> {
 
     /// Examines the failures that were explained.
     fn advice(&self, groups: &[FailureGroup]) -> Advice {
-        let explained_groups =
-            groups.iter().filter(|group| !group.story.lines.is_empty() && !is_storm(group));
+        let explained_groups = groups.iter().filter(|group| {
+            !group.story.lines.is_empty() && !is_storm(group) && !group.is_unmet_expectation()
+        });
         let capsules = explained_groups.filter_map(|group| group.capsule.as_ref().map(Path::new));
         advise_on_capsules(capsules, self.program, self.systems).unwrap_or_default()
     }
 
     fn explain_failure_group(&self, group: &mut FailureGroup) {
         let is_storm = is_storm(group);
-        let should_explain =
-            (is_storm || !group.is_unmet_expectation()) && !self.stop_flag.load(Ordering::Relaxed);
+        let should_explain = (is_storm || is_of_suite(group) || !group.is_unmet_expectation())
+            && !self.stop_flag.load(Ordering::Relaxed);
         let capsule = group.capsule.as_ref().filter(|_| should_explain);
         let explained_run =
             capsule.and_then(|capsule| explain_capsule(capsule.as_ref(), self.program, self.systems));

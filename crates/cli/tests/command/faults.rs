@@ -186,7 +186,8 @@ fn overview_marks_an_unfinished_disk_replacement() {
 
 #[test]
 fn timer_of_one_node_is_refused_with_a_pointer_to_drift() {
-    for option in ["election_timeout: '1s-2s'", "election_timeout: 1000", "heartbeat: '1s'", "heartbeat: 50"] {
+    for option in ["election_timeout: '1s-2s'", "election_timeout: 1000", "heartbeat: '1s'", "heartbeat: 50"]
+    {
         let folder = folder_with("own-timer", &format!("system: {{ whitewater: {{ n3: {{ {option} }} }} }}"));
         assert_says(&output_of(&folder, "run a.json", 2), &["all nodes share", "drift"]);
     }
@@ -253,7 +254,8 @@ fn explanation_gives_each_fault_its_own_filter() {
             {{ at: "0s", do: {{ drop: {{ kind: "append_entries_reply", from: "n3" }} }}, standing: true }},
             {{ at: "0s", do: {{ timeout: {{ node: "n1" }} }} }}]"#
     );
-    let text = output_of(&folder_with("filters", &fields), "why a.json --set nodes=5 --bug waits-for-everybody", 3);
+    let text =
+        output_of(&folder_with("filters", &fields), "why a.json --set nodes=5 --bug waits-for-everybody", 3);
     assert_says(&text, &["keeps dropping AppendEntries reply messages from n3 to", "; messages from n2 to"]);
     for (fault, phrase) in [
         ("drop: { kind: 'append_entries', term: 1 }", "drops AppendEntries messages of term 1 for"),
@@ -286,7 +288,10 @@ fn run_that_stops_before_its_expected_violation_names_the_waiver() {
 fn timeout_has_an_effect_only_if_it_starts_an_election() {
     let timeout = r#"{ at: "0s", do: { timeout: { node: "n1" } } }"#;
     let folder = folder_with("ignored-timeout", &format!("timeline: [{timeout}]"));
-    assert_says(&output_of(&folder, "run a.json --set lease_reads=1", 0), &["(no effect)", "started no election"]);
+    assert_says(
+        &output_of(&folder, "run a.json --set lease_reads=1", 0),
+        &["(no effect)", "started no election"],
+    );
     assert!(!output_of(&folder, "run a.json --set pre_vote=1", 0).contains("no effect"));
     // The node reads its inbox in order, so a heartbeat from before the timeout cancels it.
     for (time, remark) in [("1s", "to resume)"), ("1200ms", "to resume; no effect)")] {
@@ -306,9 +311,13 @@ fn overview_says_what_an_entry_waited_for() {
             "replace_disk: { node: 'n3' }",
             "(waited until 2.6s for n3's messages in flight)",
         ),
-        ("pause: { node: 'n2' }", "replace_disk: { node: 'n3' }", "waited in vain for n3's removal to commit"),
+        (
+            "pause: { node: 'n2' }",
+            "replace_disk: { node: 'n3' }",
+            "waited in vain for n3's removal to commit",
+        ),
         ("pause: { node: 'n1' }", "transfer: { node: 'n1', to: 'n2' }", "(waited for n1 to resume)"),
-        ("stall_disk: { node: 'n1' }", "snapshot: { node: 'n1' }", "(waited for n1's stalled disk)"),
+        ("stall_disk: { node: 'n2' }", "snapshot: { node: 'n2' }", "(waited for n2's stalled disk)"),
         ("pause: { node: 'n3' }", "stop: { node: 'n1' }", "for another leader)"),
     ] {
         let fields = format!(
@@ -354,7 +363,8 @@ fn advice_on_accepting_is_one_sentence_of_a_campaign_without_a_panic() {
 #[test]
 fn missed_expectation_of_the_suite_is_put_in_words_and_has_steps() {
     let lost = r#"chaos=[{"every":"1ms","pick":[{"do":{"drop":{"kind":"TimeoutNow"}},"for":"2ms"}]}]"#;
-    let text = output_of(&folder_with("suite", ""), &format!("fuzz suite/busy-transfer --seeds 1 --set {lost}"), 3);
+    let text =
+        output_of(&folder_with("suite", ""), &format!("fuzz suite/busy-transfer --seeds 1 --set {lost}"), 3);
     assert_says(&text, &["Leadership must move to a healthy follower", "is asked to transfer leadership"]);
     assert!(!text.contains("expected `leader"), "{text}");
 }
@@ -432,4 +442,41 @@ fn run_that_stops_before_its_expected_violation_names_the_waiver() {
         assert_says(&output_of(&folder, command, 1), &[waiver]);
     }
     output_of(&folder, &format!("run a.json {waiver}"), 0);
+}
+
+#[test]
+fn timeout_has_an_effect_only_if_it_starts_an_election() {
+    let timeout = r#"{ at: "0s", do: { timeout: { node: "n1" } } }"#;
+    let folder = folder_with("ignored-timeout", &format!("timeline: [{timeout}]"));
+    assert_says(&output_of(&folder, "run a.json --set lease_reads=1", 0), &["(no effect)", "started no election"]);
+    assert!(!output_of(&folder, "run a.json --set pre_vote=1", 0).contains("no effect"));
+    // The node reads its inbox in order, so a heartbeat from before the timeout cancels it.
+    for (time, remark) in [("1s", "to resume)"), ("1200ms", "to resume; no effect)")] {
+        let fields = format!(
+            r#"timeline: [{timeout}, {{ at: "1s", do: {{ pause: {{ node: "n2" }} }}, for: "220ms" }},
+                {{ at: "{time}", do: {{ timeout: {{ node: "n2" }} }} }}]"#
+        );
+        assert_says(&output_of(&folder_with("queued-timeout", &fields), "run a.json -v", 0), &[remark]);
+    }
+}
+
+#[test]
+fn overview_says_what_an_entry_waited_for() {
+    for (obstacle, action, remark) in [
+        (
+            "delay: { kind: 'append_entries_reply', from: 'n3', nth: 1, takes: '1500ms' }",
+            "replace_disk: { node: 'n3' }",
+            "(waited until 2.6s for n3's messages in flight)",
+        ),
+        ("pause: { node: 'n2' }", "replace_disk: { node: 'n3' }", "waited in vain for n3's removal to commit"),
+        ("pause: { node: 'n1' }", "transfer: { node: 'n1', to: 'n2' }", "(waited for n1 to resume)"),
+        ("stall_disk: { node: 'n1' }", "snapshot: { node: 'n1' }", "(waited for n1's stalled disk)"),
+        ("pause: { node: 'n3' }", "stop: { node: 'n1' }", "for another leader)"),
+    ] {
+        let fields = format!(
+            r#"{WRITERS}, members: 3, timeline: [{{ at: "0s", do: {{ timeout: {{ node: "n1" }} }} }},
+                {{ at: "1s", do: {{ {obstacle} }} }}, {{ at: "1100ms", do: {{ {action} }} }}]"#
+        );
+        assert_says(&output_of(&folder_with("waits", &fields), "run a.json -v", 0), &[remark]);
+    }
 }

@@ -32,7 +32,8 @@ fn run_with_memory_limit(
 fn held_requests_count_towards_the_memory_of_a_run() {
     let hold = r#"timeline=[{"at":"1s","do":{"hold":{"kind":"client_request"}}}]"#;
     let clients_json = r#"{ "count": 10, "every": "50ms" }"#;
-    let (exit_code, text) = run_with_memory_limit(256, "memory-held", clients_json, &format!("run load.json --set {hold}"));
+    let (exit_code, text) =
+        run_with_memory_limit(256, "memory-held", clients_json, &format!("run load.json --set {hold}"));
     assert!(exit_code == Some(3) && text.contains("simulator limit reached"), "{exit_code:?}: {text}");
 }
 

@@ -83,7 +83,8 @@ pub(crate) fn expected_violation_hint(
     let violated = Vec::from_iter(violated.chain([property]));
     let ends_run = property.class() == PropertyClass::Outcome
         && !matches!(property, Property::Progress | Property::Panicked);
-    let is_missing = |expectation: &Expect| matches!(expectation, Expect::Violates(other) if !violated.contains(other));
+    let is_missing =
+        |expectation: &Expect| matches!(expectation, Expect::Violates(other) if !violated.contains(other));
     let is_written = subject.scenario.recorded_failure().is_none();
     (ends_run && is_written && subject.scenario.plan(subject.seeds.first()).expect.iter().any(is_missing))
         .then(|| format!("To run past this violation: --waive {}", property.name()))

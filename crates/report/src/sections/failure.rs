@@ -4,8 +4,8 @@ use crate::sections::exemptions::{expected_violation_hint, hint_line, waiver_hin
 use crate::sections::explanation;
 use crate::sections::headline::{
     Severity, UNMET_EXPECTATION_HEADING, detail_line, fail_line, heading_for_details, join_by_severity,
-    property_heading, replay_line, short_property_heading, unmet_expectation_lines, unmet_heading,
-    violation_detail_lines, violation_heading,
+    named_violation, replay_line, short_property_heading, suite_requirement, unmet_expectation_lines,
+    unmet_run_heading, violation_detail_lines, violation_fail_lines,
 };
 use crate::sections::shrunk::scenario_seed_caption;
 use crate::subject::Subject;
@@ -175,6 +175,8 @@ impl ScenarioFailures<'_> {
             }
             return output;
         }
+        let shown =
+            [first_property, named_violation(self.subject, verdict).map(|violation| violation.property)];
         for InvariantViolation { finding: violation, count } in
             verdict.early.iter().filter(|invariant| Some(invariant.finding.property) != first_property)
         {

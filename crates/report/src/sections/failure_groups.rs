@@ -8,8 +8,8 @@ use crate::sections::explanation::explanation_table;
 use crate::sections::failure::{ScenarioFailures, TraceMode};
 use crate::sections::headline::{
     FailureSection, Severity, UNMET_EXPECTATION_HEADING, detail_line, fail_line, failure_group_details,
-    failure_name, heading_for_details, join_by_severity, property_heading, replay_line, should_print_detail,
-    unmet_heading,
+    failure_name, heading_for_details, is_invariant, join_by_severity, property_heading, replay_line,
+    should_print_detail, suite_requirement, unmet_heading,
 };
 use crate::sections::scenario::{Verbosity, scenario_result};
 use crate::sections::scenario_line::Columns;

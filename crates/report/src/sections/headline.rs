@@ -4,11 +4,13 @@
 use crate::subject::Subject;
 use crate::text::format::{format_number, printable};
 use crate::text::styled::{Style, StyledText, Wrap};
+use std::borrow::Borrow;
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::why::Explanation;
 use whitewater_check::finding::Finding;
 use whitewater_check::finding::specific_heading;
 use whitewater_check::property::{Property, PropertyClass};
+use whitewater_scenario::plan::Quantifier;
 use whitewater_sim::internal::{
     EarlyEnd, ExpectationKind, HasExpectationKind, capacity_heading, read_unmet_fact,
 };
@@ -63,6 +65,34 @@ pub(crate) fn short_property_heading(property: Property) -> String {
 pub(crate) fn violation_heading(violation: &Finding) -> String {
     heading_for_details(violation.property, violation.facts.iter().map(|fact| &fact.text))
         .unwrap_or_else(|| property_heading(violation.property))
+}
+
+/// The violation after which a run is named. A shrunk run may violate more than its original did, but its capsule keeps the
+/// name that the campaign gave it.
+pub(crate) fn named_violation<'a>(subject: &Subject, verdict: &'a Verdict) -> Option<&'a Finding> {
+    let recorded = subject.scenario.recorded_failure().map(|failure| failure.property);
+    verdict
+        .violations()
+        .find(|violation| Some(violation.property) == recorded)
+        .or(verdict.violations().next())
+}
+
+/// Formats the heading of a run that is named after `named`, and whose explanation is about `explained`.
+pub(crate) fn violation_fail_lines(named: &Finding, explained: &Finding, suffix: &str) -> StyledText {
+    let mut output = fail_line(&violation_heading(named), suffix);
+    if named.property != explained.property {
+        let step = format_number(explained.at.step);
+        output.append(detail_line(format!("Also at step {step}: {}", violation_heading(explained))));
+    }
+    output
+}
+
+/// The heading of a run that has failed without a violation.
+pub(crate) fn unmet_run_heading(verdict: &Verdict) -> String {
+    unexpected_stall(verdict).map_or_else(
+        || unmet_heading(verdict.unmet().map(ExpectationResult::sentence)),
+        |stall| property_heading(stall.property),
+    )
 }
 
 /// The name of a failure, given its property and details. Every output calls the failure by this name.
@@ -162,6 +192,23 @@ pub(crate) fn unmet_expectation_lines(verdict: &Verdict) -> StyledText {
         output.append(detail_line(printable(&result.sentence())));
     }
     output
+}
+
+/// Says in words what a scenario of the suite requires, if `missed` has one of its predicates. The user has not written
+/// that, and cannot know its names.
+pub(crate) fn suite_requirement<'a>(
+    subject: &'a Subject,
+    missed: impl IntoIterator<Item: Borrow<ExpectationResult>>,
+) -> Option<&'a str> {
+    // A capsule has its scenario's name, but a description of its own.
+    let is_of_suite = subject.file.starts_with("suite/") && subject.scenario.recorded_failure().is_none();
+    (is_of_suite && missed.into_iter().any(|result| is_invariant(result.borrow())))
+        .then(|| subject.scenario.about())
+}
+
+/// The predicate of a `never` or an `always` has no measured values that would add to its scenario's description.
+pub(crate) fn is_invariant(result: &ExpectationResult) -> bool {
+    matches!(result.kind(), ExpectationKind::Condition(Quantifier::Never | Quantifier::Always, _))
 }
 
 /// Returns the details of a failure group as sentences. An unmet expectation is stored as its name

@@ -92,10 +92,17 @@ fn explain(action: &IdleAction, plan: &Plan) -> Option<String> {
         }
         NoEffect::TooFewMessages => "too few messages matched; lower `nth` or `from_nth`, or lengthen `for`",
         NoEffect::NoMessage => "no message was sent on its links meanwhile; change `from`, `to` or the time",
+        NoEffect::TooLate => "`run_for` ended before it had clogged a node; start it earlier",
         NoEffect::NoLink => "a cluster of one node has no links; raise `nodes`",
         NoEffect::NoTimer => {
             "the node had no such timer; `timeout` needs a follower, and `heartbeat` a leader"
         }
+        NoEffect::NoElection => {
+            "the node started no election; it may be no voter, have heard from a leader first, or wait for a lease to \
+             end, as after its start; change the time or the node"
+        }
+        NoEffect::UnsupportedChange => "the system declares that it cannot make this change; request another",
+        NoEffect::NoVoters => "it would leave the cluster without voters; add one first",
         NoEffect::NoStep => {
             "the node took no step in which to crash; lengthen `for`, or remove `after_effects`"
         }

@@ -110,7 +110,11 @@ pub fn scenario_result_with_logs(
         output.append(measures::measure_lines(subject, summary));
     }
     if verbosity == Verbosity::Verbose && summary.totals.runs > 0 {
-        output.append(counters_line(summary)).append(fault_counts_line("     faults: ", &summary.totals, std::slice::from_ref(subject)));
+        output.append(counters_line(summary)).append(fault_counts_line(
+            "     faults: ",
+            &summary.totals,
+            std::slice::from_ref(subject),
+        ));
         output.append(measures::measure_lines(subject, summary));
         // Print the randomly drawn parameters only for a passing run. A failure section includes them.
         let passed_run =

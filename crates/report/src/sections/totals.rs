@@ -4,14 +4,14 @@
 //! (notable events, such as a split vote) that no run reached.
 
 use crate::subject::Subject;
+use crate::text::format::{format_number, pluralize};
+use crate::text::styled::{Style, StyledText, labeled_list};
 use std::collections::{BTreeMap, BTreeSet};
+use whitewater_campaign::summary::{ScenarioStatus, Summary, Totals};
+use whitewater_check::markers::{Marker, all_markers};
 use whitewater_scenario::family::Family;
 use whitewater_scenario::internal::{LinkEffect, action_of, chaos_actions};
 use whitewater_scenario::plan::{Action, AdminRequest, Interference, TrafficAction};
-use crate::text::format::{format_number, pluralize};
-use crate::text::styled::{Style, StyledText, labeled_list};
-use whitewater_campaign::summary::{ScenarioStatus, Summary, Totals};
-use whitewater_check::markers::{Marker, all_markers};
 
 #[doc(hidden)]
 pub use crate::compat::totals::*;
@@ -195,7 +195,9 @@ fn counted_as(action: &Action) -> Option<(Family, &'static str)> {
         Action::Traffic(TrafficAction::DeliverCopy(_)) => "deliver_copy",
         Action::Traffic(TrafficAction::CutQuorum(_)) => "cut_quorum",
         Action::Traffic(TrafficAction::Throttle(_)) => "throttle",
-        Action::Traffic(TrafficAction::Links(fault)) if matches!(fault.effect, LinkEffect::Slow(_)) => "slow_link",
+        Action::Traffic(TrafficAction::Links(fault)) if matches!(fault.effect, LinkEffect::Slow(_)) => {
+            "slow_link"
+        }
         Action::Traffic(TrafficAction::SlowDisk(..)) => "slow_disk",
         Action::Traffic(TrafficAction::Stop(_)) => "stop",
         Action::Traffic(TrafficAction::Kill(_)) => "kill",

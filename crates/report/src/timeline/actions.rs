@@ -4,14 +4,14 @@
 //! The timeline is that of a single run, so all random choices in it are already resolved.
 
 use crate::text::format::{format_time, pluralize, printable};
-use whitewater_check::types::Nanos;
+use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::internal::{ClientMessage, action_of};
 use whitewater_scenario::plan::{Action, AdminRequest, TimelineEntry, TrafficAction};
 use whitewater_scenario::text::node_ranges;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::expectations::format_duration;
-use whitewater_sim::internal::{ActionReport, SeenMessage, Sighting};
+use whitewater_sim::internal::{ActionReport, ActionWait, DiskReplacementWait, SeenMessage, Sighting};
 use whitewater_sim::trace::{Record, RecordKind};
 
 /// Describes the timeline action with the 1-based `action_number`: its effect, target nodes, duration and
@@ -62,6 +62,7 @@ pub(crate) fn outcome_suffix(report: &ActionReport, time: Nanos) -> String {
     remarks.extend(report.fired_on.map(describe_sighting));
     let due = report.waited_since.filter(|due| *due < time);
     remarks.extend(due.map(|due| format!("late, due at {}", format_time(due))));
+    remarks.extend(report.waits.iter().map(|&(node, wait)| describe_wait(node, wait)));
     if report.no_effect.is_some() {
         remarks.push("no effect".to_owned());
     } else {
@@ -73,6 +74,27 @@ pub(crate) fn outcome_suffix(report: &ActionReport, time: Nanos) -> String {
     }
     remarks.extend(report.continuing.iter().map(|action| format!("`{action}` continues")));
     if remarks.is_empty() { String::new() } else { format!(" ({})", remarks.join("; ")) }
+}
+
+fn describe_wait(node: NodeId, wait: ActionWait) -> String {
+    match wait {
+        ActionWait::Paused => format!("waited for {node} to resume"),
+        ActionWait::StalledDisk => format!("waited for {node}'s stalled disk"),
+        ActionWait::Handover(end) => format!("{node} waited until {} for another leader", format_time(end)),
+        ActionWait::Replacement(obstacle, end) => {
+            let obstacle = match obstacle {
+                DiskReplacementWait::Removal => format!("{node}'s removal to commit"),
+                DiskReplacementWait::LaggingMember(member) => format!("{member} to apply {node}'s removal"),
+                DiskReplacementWait::StaleQuorumCatchUp => {
+                    format!("lagging nodes to learn of {node}'s removal")
+                }
+                DiskReplacementWait::InFlightMessages => format!("{node}'s messages in flight"),
+                DiskReplacementWait::Rejoin => format!("{node} to rejoin"),
+            };
+            let end = end.map_or_else(|| "in vain".to_owned(), |end| format!("until {}", format_time(end)));
+            format!("waited {end} for {obstacle}")
+        }
+    }
 }
 
 fn describe_sighting(Sighting { time, stage, message, .. }: Sighting) -> String {
@@ -187,7 +209,6 @@ fn affected_node_mask(action: &Action, record: &Record) -> Option<u64> {
 mod tests {
     use super::*;
     use whitewater_check::observe::Kind;
-    use whitewater_check::types::NodeId;
     use whitewater_scenario::plan::{Direction, Interference, MessageFilter, Target, Trigger};
     use whitewater_sim::trace::PartitionShape;
 

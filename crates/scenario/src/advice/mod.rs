@@ -448,7 +448,8 @@ fn snippet_of(field: &str) -> Option<String> {
 fn for_message_kind(word: &str, known: &[&str]) -> String {
     // Libraries have many words for a reply, and the spelling alone would suggest its request.
     let letters = word.to_lowercase().replace(['_', '-', ' '], "");
-    let request = ["response", "resp", "result", "answer", "ack"].iter().find_map(|end| letters.strip_suffix(end));
+    let request =
+        ["response", "resp", "result", "answer", "ack"].iter().find_map(|end| letters.strip_suffix(end));
     let letters = request.map_or(letters.clone(), |request| format!("{request}reply"));
     let plain_names = Vec::from_iter(known.iter().map(|name| name.replace('_', "")));
     let closest = closest_match(&letters, plain_names.iter().map(String::as_str));

@@ -6,8 +6,8 @@ use crate::file::groups::PartitionGroups;
 use crate::file::references::end_named;
 use crate::file::target::{LEADER_REGION, TARGET_ROLES};
 use crate::model::action::node_names::{NodeNames, NodeReference, TargetField};
-use crate::model::plan::Target;
 use crate::model::plan::Endpoint;
+use crate::model::plan::Target;
 use crate::syntax::lexer::is_target;
 use crate::syntax::path::JsonPath;
 use crate::validate::Validator;
@@ -120,7 +120,8 @@ impl Validator<'_> {
             return;
         }
         let has_ends = self.scenario.timeline.iter().any(|entry| entry.awaited_message().is_some());
-        let ends = [Endpoint::Sender, Endpoint::Receiver].map(Endpoint::name).into_iter().filter(|_| has_ends);
+        let ends =
+            [Endpoint::Sender, Endpoint::Receiver].map(Endpoint::name).into_iter().filter(|_| has_ends);
         let known_names =
             self.definitions.keys().copied().chain(roles.iter().copied()).chain([LEADER_REGION]).chain(ends);
         let help = advice::for_target(name, &Vec::from_iter(known_names));

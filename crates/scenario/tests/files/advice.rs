@@ -76,7 +76,8 @@ fn relatives_of_consul_are_told_how_far_its_preset_applies() {
 
 #[test]
 fn common_kinds_of_messages_may_be_written_in_snake_case() {
-    let drop = |kind: &str| parse(&format!("timeline: [{{ at: '1s', do: {{ drop: {{ kind: '{kind}' }} }} }}]"), &[]);
+    let drop =
+        |kind: &str| parse(&format!("timeline: [{{ at: '1s', do: {{ drop: {{ kind: '{kind}' }} }} }}]"), &[]);
     for (snake_case, name) in
         [("timeout_now", "TimeoutNow"), ("pre_vote_reply", "PreVoteReply"), ("read_index", "ReadIndex")]
     {

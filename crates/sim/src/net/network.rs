@@ -171,6 +171,12 @@ impl Network {
         (outcome, link.last_sent_sequence)
     }
 
+    /// How many messages `from` has sent, also those that were lost.
+    pub(crate) fn sent_count_of(&self, from: NodeId) -> u64 {
+        let links = &self.links[from.slot() * self.node_count..][..self.node_count];
+        links.iter().map(|link| u64::from(link.last_sent_sequence)).sum()
+    }
+
     /// The delay on a link of something that is no message of its own, and is not lost at random.
     pub(crate) fn carry(&self, from: NodeId, to: NodeId, random_bits: u64) -> SendOutcome {
         if self.is_cut(from, to) { SendOutcome::Cut } else { self.without_loss(from, to, random_bits) }

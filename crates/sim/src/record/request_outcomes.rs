@@ -1,6 +1,7 @@
 //! Tracks the outcome of each leadership transfer, membership change and disk replacement. Success is
 //! determined from elections and the committed log. Only refusals and aborts come from nodes' reports.
 
+use crate::action_reports::{DiskReplacementWait, Origin};
 use crate::record::admin_requests::AdminCounts;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Nanos, NodeId, Term};
@@ -53,6 +54,8 @@ pub(crate) struct MembershipChangeRequest {
     pub change: MembershipChange,
     /// Whether the simulator resends the request until the membership change commits.
     pub retries_until_commit: bool,
+    /// The action that asked for it.
+    pub origin: Origin,
     /// The term of the last leader that received the request.
     pub last_leader_term: Option<Term>,
     /// A bitmask of the nodes that received the request's first attempt and have not refused the
@@ -76,20 +79,6 @@ pub(crate) struct DiskReplacement {
     pub completed: bool,
     /// The entry of the timeline that asked for it.
     pub entry: Option<usize>,
-}
-
-/// What a disk replacement is waiting for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum DiskReplacementWait {
-    Removal,
-    /// The given member has not applied the removal, and could still count the removed node's vote.
-    LaggingMember(NodeId),
-    /// The removed node and some lagging nodes would form a quorum of an earlier configuration.
-    StaleQuorumCatchUp,
-    /// The node still has messages in flight. A leader would take a delayed acknowledgement as proof
-    /// that the wiped node still has the entries.
-    InFlightMessages,
-    Rejoin,
 }
 
 impl DiskReplacement {

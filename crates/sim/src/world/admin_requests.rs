@@ -4,13 +4,11 @@
 //! A membership change addressed to the leader is retried until it completes, because the leader
 //! may change. Several membership changes may be pending at once.
 
-use crate::action_reports::{NoEffect, Origin};
+use crate::action_reports::{ActionWait, DiskReplacementWait, NoEffect, Origin};
 use crate::active_faults::{ActiveFault, FaultKind, NodeFault};
 use crate::node::process::InboxEvent;
 use crate::node::selection::pick_random_nodes;
-use crate::record::request_outcomes::{
-    DiskReplacement, DiskReplacementWait, MembershipChangeRequest, PendingMembershipChange,
-};
+use crate::record::request_outcomes::{DiskReplacement, MembershipChangeRequest, PendingMembershipChange};
 use crate::replica::{Ability, System};
 use crate::world::World;
 use crate::world::faults::FollowUp;
@@ -54,6 +52,7 @@ impl<S: System> World<S> {
                 let is_in_effect =
                     self.view().configs_in_use().all(|members| change.apply_to(members) == members);
                 applied = applied.unless(is_in_effect, NoEffect::SameMembers);
+                applied.no_effect = applied.no_effect.or_else(|| self.reason_not_to_send(nodes, change));
                 // A membership change addressed to the leader is retried across elections. One addressed
                 // to any other node is sent only once.
                 let change_id = match recipient == Target::Leader {
@@ -140,6 +139,7 @@ impl<S: System> World<S> {
         self.admin_requests.membership_changes.push(MembershipChangeRequest {
             change,
             retries_until_commit: is_retried,
+            origin: Origin::OtherAction,
             last_leader_term: None,
             completed: is_in_effect,
             nodes_yet_to_refuse: 0,
@@ -159,6 +159,13 @@ impl<S: System> World<S> {
         let term = self.term_if_leader(node);
         let request = &mut self.admin_requests.membership_changes[change_id as usize];
         request.last_leader_term = term.or(request.last_leader_term);
+        // A change that could not be requested at first may have become possible.
+        if let Some(report) = self.environment.action_reports.of(request.origin) {
+            report.no_effect.take_if(|reason| {
+                request.retries_until_commit
+                    && matches!(reason, NoEffect::UnsupportedChange | NoEffect::NoVoters)
+            });
+        }
         self.request_membership_change(node, change);
         self.record_admin_responses();
     }
@@ -289,8 +296,19 @@ impl<S: System> World<S> {
 
     /// Records what a disk replacement is waiting for. Returns true if the disk can be swapped now.
     fn prepare_disk_swap(&mut self, replacement_index: usize) -> bool {
-        let node = self.admin_requests.disk_replacements[replacement_index].node;
-        let Some(stage) = self.reason_to_delay_wipe(node) else { return true };
+        let DiskReplacement { node, entry, .. } = self.admin_requests.disk_replacements[replacement_index];
+        let Some(stage) = self.reason_to_delay_wipe(node) else {
+            let waits = entry.map(|index| &mut self.environment.action_reports.timeline[index].waits);
+            if let Some(waits) = waits
+                && let Some((_, ActionWait::Replacement(_, end))) =
+                    waits.iter_mut().find(|(other, _)| *other == node)
+            {
+                *end = Some(self.environment.now);
+            }
+            return true;
+        };
+        let origin = entry.map_or(Origin::OtherAction, Origin::Timeline);
+        self.environment.action_reports.record_wait(origin, node, ActionWait::Replacement(stage, None));
         self.admin_requests.disk_replacements[replacement_index].stage = stage;
         // Crash the node, so that it stops sending and its in-flight messages can drain.
         if stage == DiskReplacementWait::InFlightMessages && self.environment.processes[node.slot()].is_up {
@@ -352,6 +370,15 @@ impl<S: System> World<S> {
         });
         self.schedule_change_retry(change_id);
         Some(change_id)
+    }
+
+    /// Why none of the running `nodes` can be asked for `change` now.
+    fn reason_not_to_send(&self, nodes: u64, change: MembershipChange) -> Option<NoEffect> {
+        let reason_of = |node| match self.configuration_to_request(node, change) {
+            None => Some(NoEffect::UnsupportedChange),
+            Some(members) => members.to_command().is_none().then_some(NoEffect::NoVoters),
+        };
+        nodes_in_mask(nodes & self.view().live_nodes()).map(reason_of).min().flatten()
     }
 
     /// The next configuration for `change` at `node`. `None` if its system does not support the change.

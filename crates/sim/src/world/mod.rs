@@ -396,7 +396,11 @@ impl<S: System> World<S> {
         // Check readiness before every event, because any step may block, halt or crash the process.
         while self.environment.processes[node.slot()].is_ready() {
             let Some(input) = self.environment.processes[node.slot()].inbox.pop() else { return };
-            self.run_step(node, input);
+            if let InboxEvent::Timer(TimerId::ELECTION, due) = input {
+                faults::forced_timeouts::handle_queued(self, node, due);
+            } else {
+                self.run_step(node, input);
+            }
         }
     }
 

@@ -2,6 +2,7 @@
 
 use crate::Finding;
 use crate::model::{Effect, Fault, effect_of, faults_of, logged_actions, mask_of, repairs, time_of};
+use crate::outcomes::acts_in;
 use crate::run::Run;
 use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
@@ -150,7 +151,9 @@ fn effect_in_trace(records: &[Record], action: &Action, own: &[Fault], others: &
         Action::Resume(_) | Action::Heal | Action::Release => Some(ends_fault),
         // A node that resumes at this instant may time out by itself.
         Action::Timeout(_) => {
-            (follows(RecordKind::ElectionTimeout) && !follows(RecordKind::Resumed)).then_some(true)
+            let is_acted_on =
+                |record: &Record| record.what == RecordKind::ElectionTimeout && acts_in(records, record);
+            (just_before().any(is_acted_on) && !follows(RecordKind::Resumed)).then_some(true)
         }
         // The node's crash may be what this action has waited for.
         _ if action.target() == Some(Target::Crashed) || follows(RecordKind::Halted) => None,

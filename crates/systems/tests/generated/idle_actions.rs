@@ -4,6 +4,7 @@ use crate::Finding;
 use crate::generator::runner_for;
 use crate::run::Run;
 use whitewater_scenario::plan::{Action, TimelineEntry, Trigger};
+use whitewater_sim::internal::NoEffect;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::{Record, RecordKind, TraceRetention};
 
@@ -31,7 +32,8 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
     let is_idle = |index: &usize| {
         let entry = &run.annotated_plan.timeline[*index];
         let report = &reports.timeline[*index];
-        report.no_effect.is_some()
+        // A node that ignores a timeout still restarts its timer. `outcomes` checks that it did no more.
+        report.no_effect.is_some_and(|reason| reason != NoEffect::NoElection)
             // A request reaches its node, even if it asks for nothing new.
             && !matches!(entry.act, Action::Administer(..))
             && !(sizes_follow_sessions && matches!(entry.act, Action::Request(..) | Action::Ask(..)))

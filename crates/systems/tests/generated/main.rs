@@ -25,6 +25,7 @@ mod measures;
 mod messages;
 mod model;
 mod names;
+mod outcomes;
 mod properties;
 #[path = "../simulations/measures/reference.rs"]
 mod reference;
@@ -67,6 +68,7 @@ fn judge(file: &Value) -> Vec<Finding> {
         properties::check,
         actions::check,
         idle_actions::check,
+        outcomes::check,
         faults::check,
         measures::check,
         messages::check_triggers,

@@ -305,9 +305,9 @@ impl Explainer<'_> {
         }
         let parts = links_by_filter.into_iter().map(|(messages, links)| {
             let by_sender = Vec::from_iter(links);
-            let by_sender = by_sender.chunk_by(|a, b| a.0 == b.0).map(|links| {
-                format!("from {} to {}", links[0].0, join_list(links.iter().map(|(_, to)| to)))
-            });
+            let by_sender = by_sender
+                .chunk_by(|a, b| a.0 == b.0)
+                .map(|links| format!("from {} to {}", links[0].0, join_list(links.iter().map(|(_, to)| to))));
             format!("{messages} {}", Vec::from_iter(by_sender).join(", "))
         });
         let text = format!("the scenario keeps dropping {}", Vec::from_iter(parts).join("; "));

@@ -59,29 +59,20 @@ impl TestReport {
         {
             return output;
         }
-        // One bug in a component has a cause for each field or message that it affects, so its list is always long.
-        let has_component_causes = causes.iter().any(|(cause, _)| self.component_of(cause).is_some());
-        let has_too_many = (causes.len() > MAX_SUGGESTED_KNOWN_FAILURES || has_component_causes) && !verbose;
-        output.plain(match (has_too_many, self.suite.is_some() || has_component_causes) {
-            (true, true) => {
-                format!(
-                    "To accept these failures until they are fixed, run `{}`.",
-                    self.record_command("--record-known-failures")
-                )
-            }
-            (true, false) => {
-                format!(
-                    "To accept these failures for now, add -v for {} [[known_failure]] entries.",
-                    causes.len()
-                )
-            }
-            (false, true) => {
-                format!(
-                    "To accept these failures, run `{}`, or add to whitewater.toml:",
-                    self.record_command("--record-known-failures")
-                )
-            }
+        let can_record =
+            self.suite.is_some() || causes.iter().any(|(cause, _)| self.component_of(cause).is_some());
+        let command = self.record_command("--record-known-failures");
+        // A panic is usually a slip in the code that the user has just written.
+        if !verbose && causes.iter().any(|(cause, _)| cause.property() == Property::Panicked) {
+            return output;
+        }
+        output.plain(match (verbose, can_record) {
+            (false, true) => format!("To accept these failures until they are fixed, run `{command}`."),
             (false, false) => {
+                "To accept these failures for now, add -v for their [[known_failure]] entries.".to_owned()
+            }
+            (true, true) => format!("To accept these failures, run `{command}`, or add to whitewater.toml:"),
+            (true, false) => {
                 "To accept these failures until they are fixed, add to whitewater.toml:".to_owned()
             }
         });

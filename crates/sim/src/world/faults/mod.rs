@@ -6,6 +6,7 @@
 
 pub(crate) mod applied;
 mod degradation;
+pub(crate) mod forced_timeouts;
 mod groups;
 pub(crate) mod lifetime;
 pub(crate) mod message_triggers;
@@ -18,7 +19,7 @@ pub(crate) mod targets;
 pub(crate) mod timeline;
 pub(crate) mod traffic;
 
-use crate::action_reports::{NoEffect, Origin};
+use crate::action_reports::{ActionWait, NoEffect, Origin};
 use crate::active_faults::{ActiveFault, Fault, FaultKind, NodeFault};
 use crate::net::network::{
     bridge_reachability, isolation_reachability, partition_reachability, ring_reachability,
@@ -35,7 +36,9 @@ use crate::world::faults::degradation::Links;
 use crate::world::faults::operator::is_operator_action;
 use whitewater_check::types::{At, Nanos, NodeId};
 use whitewater_scenario::draws::{Key, uniform_between};
-use whitewater_scenario::plan::{Action, Direction, Interference, MessageFilter, Nth, Target, TrafficAction};
+use whitewater_scenario::plan::{
+    Action, AdminRequest, Direction, Interference, MessageFilter, Nth, Target, TrafficAction,
+};
 use whitewater_scenario::predicate::StateDependencies;
 use whitewater_scenario::text::nodes_in_mask;
 
@@ -75,7 +78,14 @@ impl<S: System> World<S> {
         let nodes = self.resolve_target(action, key)?;
         let resolved_action = self.action_to_log(action, nodes);
         let earlier_replacements = self.admin_requests.disk_replacements.len();
-        let applied = self.apply_action(action, nodes, duration, key)?;
+        let earlier_changes = self.admin_requests.membership_changes.len();
+        // The action's own step may be what blocks a node, so look before it.
+        let waits =
+            if matches!(origin, Origin::Timeline(_)) { self.inbox_waits(action, nodes) } else { Vec::new() };
+        let applied = self.apply_action(action, nodes, duration, key, origin)?;
+        for change in &mut self.admin_requests.membership_changes[earlier_changes..] {
+            change.origin = origin;
+        }
         resolved_action.into_iter().for_each(|action| self.log_action(action, duration));
         self.environment.counters.action_count += 1;
         let (now, family) = (self.environment.now, action.fault_kind());
@@ -89,6 +99,7 @@ impl<S: System> World<S> {
             report.nodes = nodes;
             report.message_count = applied.message_count;
             report.continuing = continuing;
+            report.waits = waits;
             for replacement in &mut self.admin_requests.disk_replacements[earlier_replacements..] {
                 replacement.entry = Some(index);
             }
@@ -119,6 +130,29 @@ impl<S: System> World<S> {
         // An action can make a watched condition true without any node taking a step, so check again.
         self.after_event();
         Some(())
+    }
+
+    /// The faults that keep `nodes` from handling the event that `action` gives them, if it gives them one.
+    fn inbox_waits(&self, action: &Action, nodes: u64) -> Vec<(NodeId, ActionWait)> {
+        use AdminRequest::{Members, Snapshot, Transfer};
+        let is_event = matches!(
+            action,
+            Action::Timeout(_)
+                | Action::Request(..)
+                | Action::Ask(..)
+                | Action::Traffic(TrafficAction::Heartbeat(_))
+                | Action::Administer(_, Transfer(_) | Members(_) | Snapshot)
+        );
+        let wait_of = |node: NodeId| {
+            let process = &self.environment.processes[node.slot()];
+            if process.is_up && process.is_paused {
+                Some((node, ActionWait::Paused))
+            } else {
+                (process.is_blocked_on_sync && process.disk.is_stalled)
+                    .then_some((node, ActionWait::StalledDisk))
+            }
+        };
+        nodes_in_mask(nodes).filter(|_| is_event).filter_map(wait_of).collect()
     }
 
     /// The names of the actions that disturb the network without a partition, and so outlast a `heal`.
@@ -215,6 +249,7 @@ impl<S: System> World<S> {
         nodes: u64,
         duration: Option<Nanos>,
         key: Key,
+        origin: Origin,
     ) -> Option<Applied> {
         let if_running = Applied::DONE.unless(nodes & self.view().live_nodes() == 0, NoEffect::NodeDown);
         Some(match action {
@@ -237,8 +272,8 @@ impl<S: System> World<S> {
                 Applied { fault: Some(self.stall_links(nodes, *direction)), ..self.if_linked() }
             }
             Action::Swizzle(_) => {
-                self.clog_random_subset(nodes, duration.unwrap_or(0), key);
-                self.if_linked()
+                let first_start = self.clog_random_subset(nodes, duration.unwrap_or(0), key);
+                self.if_linked().unless(first_start >= self.plan.run_for, NoEffect::TooLate)
             }
             Action::Flap(_, period) => {
                 let end_time = self.environment.now.saturating_add(duration.unwrap_or(0));
@@ -256,10 +291,7 @@ impl<S: System> World<S> {
                 self.for_each_node(nodes, |world, node| world.jump_clock_forward(node, *offset));
                 Applied::DONE
             }
-            Action::Timeout(_) => {
-                let reason = if_running.no_effect.unwrap_or(NoEffect::NoTimer);
-                self.try_on_each_node(nodes, reason, Self::inject_election_timeout)
-            }
+            Action::Timeout(_) => forced_timeouts::inject(self, nodes, origin),
             Action::Intercept(filter, interference) => self.intercept(*filter, *interference),
             Action::Release => self.release(),
             Action::Request(_, count) => {
@@ -336,15 +368,6 @@ impl<S: System> World<S> {
     /// The result of a fault of a node's links.
     fn if_linked(&self) -> Applied {
         Applied::DONE.unless(self.plan.nodes == 1, NoEffect::NoLink)
-    }
-
-    fn inject_election_timeout(&mut self, node: NodeId) -> bool {
-        let has_timer = self.can_force_election_timeout(node);
-        if has_timer {
-            self.environment.note_instant_fault(node.bit(), FaultEffect::Timeout);
-        }
-        self.force_election_timeout(node);
-        has_timer
     }
 
     fn intercept(&mut self, filter: MessageFilter, interference: Interference) -> Applied {
@@ -447,22 +470,23 @@ impl<S: System> World<S> {
 
     /// Stalls the links of about half of `nodes`, and of at least one. Each stall starts at a random
     /// time in the first half of `duration` and ends at a random time in the second half, so the stalls
-    /// start and end in independent orders.
-    fn clog_random_subset(&mut self, nodes: u64, duration: Nanos, key: Key) {
+    /// start and end in independent orders. Returns when the first one starts.
+    fn clog_random_subset(&mut self, nodes: u64, duration: Nanos, key: Key) -> Nanos {
         let half_duration = duration / 2;
         let target_nodes: Vec<NodeId> = self.nodes().filter(|node| nodes & node.bit() != 0).collect();
         let last_position = target_nodes.len() - 1;
-        let mut any_stalled = false;
+        let mut first_start = Nanos::MAX;
         for (i, node) in target_nodes.into_iter().enumerate() {
             let key = key.subkey(u64::from(node.0));
             // Always stall the last node if no other was chosen, so that the fault has an effect.
-            if key.draw(0) & 1 == 1 || i == last_position && !any_stalled {
-                any_stalled = true;
+            if key.draw(0) & 1 == 1 || i == last_position && first_start == Nanos::MAX {
                 let start = uniform_between(key.draw(1), 0, half_duration);
                 let end = uniform_between(key.draw(2), half_duration, duration);
                 self.schedule_follow_up(start, FollowUp::StallLinks(node, end - start));
+                first_start = first_start.min(start);
             }
         }
+        self.environment.now.saturating_add(first_start)
     }
 
     /// Isolates `nodes` for one `period`, and schedules the next isolation one period after this one

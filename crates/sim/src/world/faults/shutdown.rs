@@ -1,5 +1,7 @@
 //! `stop` and `kill`: a process ends, but its machine stays up.
 
+use crate::action_reports::ActionWait;
+use crate::active_faults::NodeFault;
 use crate::clients::Response;
 use crate::node::process::{InboxEvent, Shutdown};
 use crate::node::selection::pick_random_nodes;
@@ -63,6 +65,12 @@ impl<S: System> World<S> {
             return;
         }
         if self.view().leader().is_some_and(|leader| leader != node) || self.environment.now >= deadline {
+            let wait = ActionWait::Handover(self.environment.now);
+            if let Some(stop) =
+                self.faults.on_node(NodeFault::Down, node).filter(|fault| fault.is_exit).last()
+            {
+                self.environment.action_reports.record_wait(stop.origin, node, wait);
+            }
             self.exit(node);
         } else {
             self.schedule_follow_up(

@@ -114,9 +114,13 @@ impl Timeline {
                 1 => format!("; action {} was waiting for it", number + 1),
                 count => format!("; actions {} to {} were waiting for it", number + 1, number + count),
             };
-            format!("timeline action {number}{comment} never ran: {}{blocked}", self.reason_not_run(plan, index))
+            format!(
+                "timeline action {number}{comment} never ran: {}{blocked}",
+                self.reason_not_run(plan, index)
+            )
         };
-        let blockers = (0..plan.timeline.len()).filter(|index| is_undone(*index) && !waits_for_previous(index));
+        let blockers =
+            (0..plan.timeline.len()).filter(|index| is_undone(*index) && !waits_for_previous(index));
         blockers.map(describe_action).collect()
     }
 
