@@ -1,6 +1,8 @@
 //! Tests of what the command says about faults that overlap or do nothing, and about the stalls that faults cause.
 
 use crate::common::{cli_command, stderr, stdout, temp_dir_with, unwrapped};
+use serde_json::Value;
+use std::fs;
 use std::path::{Path, PathBuf};
 
 const WRITERS: &str = r#"clients: [{ count: 2, every: "50ms", reads: 0 }]"#;
@@ -478,5 +480,23 @@ fn overview_says_what_an_entry_waited_for() {
                 {{ at: "1s", do: {{ {obstacle} }} }}, {{ at: "1100ms", do: {{ {action} }} }}]"#
         );
         assert_says(&output_of(&folder_with("waits", &fields), "run a.json -v", 0), &[remark]);
+    }
+}
+
+#[test]
+fn capsule_keeps_its_heading_although_its_run_violates_more() {
+    let folder = folder_with("heading", WRITERS);
+    output_of(&folder, "fuzz a.json --seed 1 --no-shrink --bug half-is-a-majority-of-copies", 1);
+    let capsule = fs::read_dir(folder.join("reports/failures")).unwrap().next().unwrap().unwrap().path();
+    // Shrinking an invariant's violation can give such a capsule, because it stops each run there.
+    let text = fs::read_to_string(capsule).unwrap().replace("acknowledged_means_kept", "commit_durability");
+    let mut capsule: Value = serde_json::from_str(&text).unwrap();
+    let run = output_of(&folder, "run a.json --seed 1 --bug half-is-a-majority-of-copies", 1);
+    let step = run.split_once("Also at step ").and_then(|(_, rest)| rest.split_once(':')).unwrap().0;
+    capsule["found"]["step"] = step.parse::<u64>().unwrap().into();
+    fs::write(folder.join("b.json"), capsule.to_string()).unwrap();
+    for command in ["why", "replay"] {
+        let text = output_of(&folder, &format!("{command} b.json"), 1);
+        assert_says(&text, &["FAIL committed entry not durable", ": acknowledged operation is not durable"]);
     }
 }

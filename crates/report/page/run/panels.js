@@ -35,7 +35,7 @@ class Panels {
     const { finding } = head;
     const notes = (head.notes || []).map((note) => element("p", `note: ${note}`));
     if (!finding) {
-      box.append(element("strong", head.standing === "held" ? "✓ no violation" : `✗ ${head.stall ?? "expectation not met"}`));
+      box.append(element("strong", head.standing === "held" ? "✓ no violation" : `✗ ${head.heading}`));
       head.unmet.forEach((text) => box.append(element("p", text)));
       box.classList.add(head.standing);
       box.append(...notes);

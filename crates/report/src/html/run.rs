@@ -10,7 +10,7 @@ use crate::html::periods::PeriodsJson;
 use crate::html::plots::PlotsJson;
 use crate::html::records::{LookupTables, intern, node_numbers, values_by_id, write_records};
 use crate::html::{RunView, failed_property, seed_label};
-use crate::sections::headline::{property_heading, violation_heading};
+use crate::sections::headline::{named_violation, property_heading, unmet_run_heading, violation_heading};
 use crate::sections::no_effect::no_effect_warnings;
 use crate::sections::shrunk::{describe_faults, result_without_fault};
 use crate::sections::unchecked::unchecked_in_run;
@@ -52,6 +52,9 @@ struct RunHeaderJson<'a> {
     notes: Vec<String>,
     /// The heading of the liveness failure, if the cluster did not recover.
     stall: Option<String>,
+    /// The heading of a failure without a violation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    heading: Option<String>,
     /// The first violation.
     finding: Option<ViolationJson<'a>>,
     /// The protocol invariant violations other than the one in `finding`.
@@ -213,13 +216,8 @@ fn build_header<'a>(
     columns: &'a [ColumnDescriptor],
 ) -> RunHeaderJson<'a> {
     let RunView { subject, verdict, film: recording, story: explanation, .. } = *run;
-    let violations: Vec<&Finding> = verdict.violations().collect();
-    let first_violation = violations.first().copied();
-    let invariant_violations = verdict
-        .early
-        .iter()
-        .map(|invariant| &invariant.finding)
-        .filter(|violation| Some(*violation) != first_violation);
+    let named = named_violation(subject, verdict);
+    let other_violations = verdict.violations().filter(|violation| Some(*violation) != named);
     let unmet_expectations = verdict.unmet();
     let unmet_expectations = unmet_expectations.map(ExpectationResult::sentence);
     let explanation_lines = explanation.lines.iter().map(|line| explanation_line_json(recording, line));
@@ -244,8 +242,9 @@ fn build_header<'a>(
             .chain(no_effect_warnings(subject, &ActionEffects::of_run(&periods(recording).actions)))
             .collect(),
         stall: verdict.stalled.as_ref().map(|stall| property_heading(stall.property)),
-        finding: first_violation.map(violation_json),
-        early: invariant_violations.map(violation_json).collect(),
+        heading: (verdict.outcome() != Outcome::Held && named.is_none()).then(|| unmet_run_heading(verdict)),
+        finding: named.map(violation_json),
+        early: other_violations.map(violation_json).collect(),
         story: explanation_lines
             .chain(
                 key_events

@@ -3,8 +3,8 @@
 use crate::encoding::big_numbers::{DecimalString, Digest};
 use crate::encoding::tagged::{TaggedDocument, TaggedLine, json_document, json_line};
 use crate::sections::headline::{
-    fail_line, property_heading, replay_line, system_line, unmet_expectation_lines, unmet_heading,
-    violation_detail_lines, violation_heading,
+    fail_line, named_violation, replay_line, system_line, unmet_expectation_lines, unmet_run_heading,
+    violation_detail_lines, violation_fail_lines,
 };
 use crate::sections::preset::validation_notes;
 use crate::sections::shrunk::{required_faults_text, scenario_seed_caption};
@@ -19,9 +19,8 @@ use whitewater_campaign::why::{Explanation, Line};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, NodeId};
-use whitewater_sim::internal::unexpected_stall;
 use whitewater_sim::verdict::Outcome;
-use whitewater_sim::verdict::{ExpectationResult, Verdict};
+use whitewater_sim::verdict::Verdict;
 
 #[doc(hidden)]
 pub use crate::compat::explanation::*;
@@ -81,12 +80,7 @@ impl ExplainedRun<'_> {
     pub fn render(&self) -> StyledText {
         let mut output = system_line(self.subject);
         let seed_caption = scenario_seed_caption(&self.subject.scenario, self.verdict.seed, self.story);
-        output.append(explanation_with_caption(
-            self.verdict,
-            named_violation(self.subject, self.verdict),
-            self.story,
-            seed_caption,
-        ));
+        output.append(explanation_with_caption(self.verdict, named_violation(self.subject, self.verdict), self.story, seed_caption));
         let notes = match self.verdict.outcome() {
             Outcome::Held => unchecked_in_run(self.subject, self.verdict),
             // A missed bound is a prediction too.
@@ -151,12 +145,13 @@ impl ExplainedRun<'_> {
 
 /// Formats the result of a run and its explanation, without the reproduction command.
 pub(crate) fn explanation_text(verdict: &Verdict, explanation: &Explanation) -> StyledText {
-    explanation_with_caption(verdict, explanation, StyledText::new())
+    explanation_with_caption(verdict, None, explanation, StyledText::new())
 }
 
 /// Like [`explanation_text`], but prints `seed_caption`, a line that names the seed, above the event table.
 fn explanation_with_caption(
     verdict: &Verdict,
+    named: Option<&Finding>,
     explanation: &Explanation,
     seed_caption: StyledText,
 ) -> StyledText {
@@ -170,7 +165,7 @@ fn explanation_with_caption(
     match violation {
         Some(violation) => {
             output
-                .append(fail_line(&violation_heading(violation), ""))
+                .append(violation_fail_lines(named.unwrap_or(violation), violation, ""))
                 .append(violation_detail_lines(violation, explanation));
         }
         None => _ = output.append(unmet_expectations_section(verdict)),
@@ -205,11 +200,7 @@ fn run_passed(verdict: &Verdict) -> bool {
 
 /// Formats a failure heading followed by one line for each unmet expectation.
 fn unmet_expectations_section(verdict: &Verdict) -> StyledText {
-    let title = unexpected_stall(verdict).map_or_else(
-        || unmet_heading(verdict.unmet().map(ExpectationResult::sentence)),
-        |stall| property_heading(stall.property),
-    );
-    let mut output = fail_line(&title, "");
+    let mut output = fail_line(&unmet_run_heading(verdict), "");
     output.append(unmet_expectation_lines(verdict));
     output
 }

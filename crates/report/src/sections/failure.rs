@@ -4,8 +4,8 @@ use crate::sections::exemptions::{expected_violation_hint, hint_line, waiver_hin
 use crate::sections::explanation;
 use crate::sections::headline::{
     Severity, UNMET_EXPECTATION_HEADING, detail_line, fail_line, heading_for_details, join_by_severity,
-    named_violation, replay_line, short_property_heading, suite_requirement, unmet_expectation_lines,
-    unmet_run_heading, violation_detail_lines, violation_fail_lines,
+    named_violation, replay_line, short_property_heading, unmet_expectation_lines, unmet_run_heading,
+    violation_detail_lines, violation_fail_lines,
 };
 use crate::sections::shrunk::scenario_seed_caption;
 use crate::subject::Subject;
@@ -111,7 +111,8 @@ impl ScenarioFailures<'_> {
         let (first_violation, empty_explanation) = (verdict.violations().next()?, Explanation::default());
         let explanation = self.summary.stories.get(&verdict.seed).unwrap_or(&empty_explanation);
         let runs = self.summary.found.get(&first_violation.property).map_or(1, |count| count.runs);
-        let mut output = fail_line(&violation_heading(first_violation), &self.run_count_suffix(runs));
+        let named = named_violation(self.subject, verdict)?;
+        let mut output = violation_fail_lines(named, first_violation, &self.run_count_suffix(runs));
         output.append(violation_detail_lines(
             first_violation,
             if trace_mode == TraceMode::LastLines { &empty_explanation } else { explanation },
@@ -175,10 +176,9 @@ impl ScenarioFailures<'_> {
             }
             return output;
         }
-        let shown =
-            [first_property, named_violation(self.subject, verdict).map(|violation| violation.property)];
+        let shown = [first_property, named_violation(self.subject, verdict).map(|violation| violation.property)];
         for InvariantViolation { finding: violation, count } in
-            verdict.early.iter().filter(|invariant| Some(invariant.finding.property) != first_property)
+            verdict.early.iter().filter(|invariant| !shown.contains(&Some(invariant.finding.property)))
         {
             let step = format_number(violation.at.step);
             let title =
@@ -204,10 +204,8 @@ impl ScenarioFailures<'_> {
         let empty_explanation = Explanation::default();
         let explanation = self.summary.stories.get(&verdict.seed).unwrap_or(&empty_explanation);
         let stall = unexpected_stall(verdict);
-        let (severity, title) = match stall {
-            Some(stall) => (Severity::Liveness, property_heading(stall.property)),
-            None => (Severity::Expectation, unmet_heading(verdict.unmet().map(ExpectationResult::sentence))),
-        };
+        let severity = if stall.is_some() { Severity::Liveness } else { Severity::Expectation };
+        let title = unmet_run_heading(verdict);
         let stalled_runs = self.summary.missed_by.get(&ExpectationKind::Recovery.to_string());
         let stalled_runs =
             stalled_runs.map_or(self.summary.totals.stalled.min(self.summary.unmet), |count| count.runs);

@@ -12,9 +12,9 @@ use whitewater_check::finding::specific_heading;
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::plan::Quantifier;
 use whitewater_sim::internal::{
-    EarlyEnd, ExpectationKind, HasExpectationKind, capacity_heading, read_unmet_fact,
+    EarlyEnd, ExpectationKind, HasExpectationKind, capacity_heading, read_unmet_fact, unexpected_stall,
 };
-use whitewater_sim::verdict::Verdict;
+use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
 /// The failure heading for a run that did not meet one of the scenario's `expect` assertions.
 pub(crate) const UNMET_EXPECTATION_HEADING: &str = "expectation not met";
@@ -71,10 +71,7 @@ pub(crate) fn violation_heading(violation: &Finding) -> String {
 /// name that the campaign gave it.
 pub(crate) fn named_violation<'a>(subject: &Subject, verdict: &'a Verdict) -> Option<&'a Finding> {
     let recorded = subject.scenario.recorded_failure().map(|failure| failure.property);
-    verdict
-        .violations()
-        .find(|violation| Some(violation.property) == recorded)
-        .or(verdict.violations().next())
+    verdict.violations().find(|violation| Some(violation.property) == recorded).or(verdict.violations().next())
 }
 
 /// Formats the heading of a run that is named after `named`, and whose explanation is about `explained`.
