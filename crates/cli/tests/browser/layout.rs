@@ -81,6 +81,17 @@ fn failure_pages_are_legible_at_every_window_size() {
     }
 }
 
+#[test]
+fn explanation_begins_on_the_first_screen_of_a_phone() {
+    let browser = Browser::open(1366, 768, false);
+    browser.set_viewport(390, 664, true);
+    browser.visit(&figure_8_page("figure-8-phone.html"));
+    save_screenshot(&browser, "figure-8-phone.png");
+    let script = "const { top } = document.getElementById('story').getBoundingClientRect();
+        return [top > 0 && top + 100 < innerHeight, document.documentElement.scrollWidth]";
+    assert_eq!(browser.eval(script), json!([true, 390]));
+}
+
 pub(crate) fn diagram_text(browser: &Browser) -> String {
     browser.eval_text("return page.diagram.spacing.texts.map(({ text }) => text).join('\\n')")
 }
