@@ -95,7 +95,6 @@ pub(crate) fn run_loaded(
     for (what, remedy) in declared_gaps(&rows) {
         report.add_untested_part(&what, &remedy);
     }
-    report.suggests_known_failures = global_args.project.is_some() || global_args.verbose;
     report.interrupted = stop_flag.load(Ordering::Relaxed);
     let exit = export_result.map_or_else(print_error, |()| report.status().into());
     let command_summary = CommandSummary::from_report(

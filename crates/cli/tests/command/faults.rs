@@ -500,3 +500,21 @@ fn capsule_keeps_its_heading_although_its_run_violates_more() {
         assert_says(&text, &["FAIL committed entry not durable", ": acknowledged operation is not durable"]);
     }
 }
+
+#[test]
+fn advice_on_accepting_is_one_sentence_of_a_campaign_without_a_panic() {
+    let folder = folder_with("accept", "");
+    fs::write(folder.join("whitewater.toml"), "system = 'whitewater'\n").unwrap();
+    let text = output_of(&folder, "fuzz a.json --seeds 1 --no-shrink --bug forgets-vote", 1);
+    assert!(text.contains("add -v for their") && !text.contains("cause = "), "{text}");
+    assert!(!output_of(&folder, "run a.json --bug forgets-vote", 1).contains("To accept"));
+    assert_says(&output_of(&folder, "run a.json --bug forgets-vote -v", 1), &["cause = "]);
+    if cfg!(unix) {
+        let script = r#"while read -r line; do case "$line" in
+            '{"hello"'*) echo '{"name":"a"}' ;; *) echo '{"panic":"TypeError"}' ;; esac; done"#;
+        fs::write(folder.join("a.sh"), script).unwrap();
+        fs::write(folder.join("whitewater.toml"), "program = 'sh a.sh'\n").unwrap();
+        let text = output_of(&folder, "fuzz a.json --seeds 1 --no-shrink --report-dir panic", 1);
+        assert!(text.contains("TypeError") && !text.contains("To accept"), "{text}");
+    }
+}

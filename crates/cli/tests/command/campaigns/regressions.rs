@@ -56,7 +56,7 @@ const FIND_BUG_COMMAND: &str = "test -k mine --budget 1000 --bug forgets-vote";
 #[ignore = "slow"]
 fn a_saved_regression_fails_exactly_while_the_bug_exists() {
     let project = built_in_project("regressions-cycle");
-    let (exit_code, first_output) = run_binary(&project, FIND_BUG_COMMAND);
+    let (exit_code, first_output) = run_binary(&project, &format!("{FIND_BUG_COMMAND} -v"));
     assert_eq!(exit_code, 1, "{first_output}");
     let files = saved_regressions(&project);
     assert!(
@@ -239,7 +239,7 @@ fn saved_failure_is_inconclusive_if_a_known_failure_ends_the_run_first() {
     project.write_file("a.json", &fake_scenario("a-p").replace("fake", "program"));
     project.write_file(&format!("{REGRESSIONS_DIR}/a.json"), &text);
     project.write_file("reports/failures/a.json", &text);
-    let (exit_code, failure_output) = run_binary(&project, "run a.json");
+    let (exit_code, failure_output) = run_binary(&project, "run a.json -v");
     assert_eq!(exit_code, 1, "{failure_output}");
     let known_failure_lines =
         failure_output.lines().filter(|line| line.contains(" = \"") || line.contains("[[known_failure]]"));

@@ -15,9 +15,6 @@ use whitewater_check::exemptions::{Cause, ExemptionSource, KnownFailure, Waiver}
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_sim::internal::is_unmet_cause;
 
-/// The maximum number of suggested `[[known_failure]]` entries printed without `-v`.
-const MAX_SUGGESTED_KNOWN_FAILURES: usize = 10;
-
 /// A failure that was recorded in fewer runs is often absent by chance.
 const MIN_RUNS_TO_EXPECT: u64 = 3;
 
@@ -44,7 +41,7 @@ impl TestReport {
     }
 
     /// Formats `[[known_failure]]` entries for `whitewater.toml` that would accept this report's
-    /// failures. Empty unless `verbose` or [`TestReport::suggests_known_failures`] is set.
+    /// failures. Without `verbose`, it is at most one sentence, and needs [`TestReport::suggests_known_failures`].
     #[must_use]
     pub fn suggested_known_failures(&self, verbose: bool) -> StyledText {
         let (mut output, known_failures) = (StyledText::new(), self.known_failures());
@@ -59,8 +56,7 @@ impl TestReport {
         {
             return output;
         }
-        let can_record =
-            self.suite.is_some() || causes.iter().any(|(cause, _)| self.component_of(cause).is_some());
+        let can_record = self.suite.is_some() || causes.iter().any(|(cause, _)| self.component_of(cause).is_some());
         let command = self.record_command("--record-known-failures");
         // A panic is usually a slip in the code that the user has just written.
         if !verbose && causes.iter().any(|(cause, _)| cause.property() == Property::Panicked) {
@@ -68,16 +64,12 @@ impl TestReport {
         }
         output.plain(match (verbose, can_record) {
             (false, true) => format!("To accept these failures until they are fixed, run `{command}`."),
-            (false, false) => {
-                "To accept these failures for now, add -v for their [[known_failure]] entries.".to_owned()
-            }
+            (false, false) => "To accept these failures for now, add -v for their [[known_failure]] entries.".to_owned(),
             (true, true) => format!("To accept these failures, run `{command}`, or add to whitewater.toml:"),
-            (true, false) => {
-                "To accept these failures until they are fixed, add to whitewater.toml:".to_owned()
-            }
+            (true, false) => "To accept these failures until they are fixed, add to whitewater.toml:".to_owned(),
         });
         output.end_line();
-        for (cause, occurrences) in causes.into_iter().filter(|_| !has_too_many) {
+        for (cause, occurrences) in causes.into_iter().filter(|_| verbose) {
             // Include a failure count only if the whole suite ran. A count from part of the suite would be
             // too low, so the whole suite would later exceed the limit derived from it.
             let frequency =

@@ -158,7 +158,7 @@ fn run_ended_by_a_known_violation_is_not_counted_as_checking_liveness() {
     fs::write(folder.join("scenarios/own-lossy.json"), scenario_json("own-lossy", data_loss_fields)).unwrap();
     fs::write(folder.join("scenarios/own-calm.json"), scenario_json("own-calm", r#""settle": false"#))
         .unwrap();
-    let text = assert_exit(1, &folder, "run scenarios/own-lossy.json");
+    let text = assert_exit(1, &folder, "run scenarios/own-lossy.json -v");
     let known_failure_lines = text
         .lines()
         .skip_while(|line| !line.contains("[[known_failure]]"))

@@ -28,7 +28,7 @@ fn add_suggested_known_failures(folder: &Path, report: &str) {
 fn known_failures_are_counted_but_do_not_fail_the_campaign() {
     let folder = create_project("known-pasted");
     let fuzz_command = format!("fuzz {FORGETS_VOTE_ARGS} --seeds 323..326 --no-shrink");
-    add_suggested_known_failures(&folder, &assert_exit(1, &folder, &fuzz_command));
+    add_suggested_known_failures(&folder, &assert_exit(1, &folder, &format!("{fuzz_command} -v")));
     let text = assert_exit(0, &folder, &format!("{fuzz_command} --fail-fast"));
     assert_contains(&text, "0 runs passed, 0 failed, 4 with known failures");
     assert_contains(&text, "known failure ended 1 run, such as seed 326 of campaign/small");
@@ -65,7 +65,7 @@ fn known_failures_are_counted_but_do_not_fail_the_campaign() {
 #[ignore = "slow"]
 fn a_known_failure_hides_no_other_failure_of_the_same_run() {
     let folder = create_project("known-others");
-    add_suggested_known_failures(&folder, &assert_exit(1, &folder, "run calm.json --bug forgets-vote"));
+    add_suggested_known_failures(&folder, &assert_exit(1, &folder, "run calm.json --bug forgets-vote -v"));
     assert_exit(0, &folder, "run calm.json --bug forgets-vote");
     for (expected_code, run_args, heading) in [
         (1, "campaign/small --seed 326 --bug forgets-vote", "(election_safety"),
@@ -82,10 +82,7 @@ fn a_known_failure_hides_no_other_failure_of_the_same_run() {
         let text = assert_exit(expected_code, &folder, &command_line);
         assert_contains(&text, "known failure in 1 run");
         assert_contains(text_after_prefix(&text, "FAIL "), heading);
-        add_suggested_known_failures(
-            &folder,
-            &assert_exit(expected_code, &folder, &format!("run {run_args} -v")),
-        );
+        add_suggested_known_failures(&folder, &assert_exit(expected_code, &folder, &format!("run {run_args} -v")));
         assert_exit(0, &folder, &format!("run {run_args}"));
         // Replaying the saved failing run must still fail, although the project file now lists the
         // failure as known.
@@ -99,7 +96,7 @@ fn known_violation_does_not_mask_the_same_violation_by_another_bug() {
     let folder = create_project("known-safety");
     add_suggested_known_failures(
         &folder,
-        &assert_exit(1, &folder, &format!("run {FORGETS_VOTE_ARGS} --seed 326")),
+        &assert_exit(1, &folder, &format!("run {FORGETS_VOTE_ARGS} --seed 326 -v")),
     );
     let text = assert_exit(1, &folder, "run campaign/small --bug votes-twice --seeds 20");
     assert_contains(text_after_prefix(&text, "FAIL "), "(election_safety");
