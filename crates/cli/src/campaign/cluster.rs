@@ -145,7 +145,7 @@ impl ClusterPart<'_> {
             capsule.and_then(|capsule| explain_capsule(capsule.as_ref(), self.program, self.systems));
         let Some((verdict, explanation)) = explained_run else { return };
         // The violation details in the report must come from the run that was explained.
-        if !is_storm {
+        if !is_storm && !group.is_unmet_expectation() {
             group.facts = verdict.failure_of(group.property).map_or_else(Vec::new, violation_messages);
         }
         group.story = explanation;
@@ -155,6 +155,11 @@ impl ClusterPart<'_> {
 /// A message storm is saved as an unmet expectation, but a node is at fault.
 fn is_storm(group: &FailureGroup) -> bool {
     group.facts.iter().any(|fact| EarlyEnd::from_text(fact) == EarlyEnd::MessageStorm)
+}
+
+/// The user has not written the suite's expectations, so only the steps show why one is not met.
+fn is_of_suite(group: &FailureGroup) -> bool {
+    group.scenario.starts_with("suite/")
 }
 
 /// Returns the path of the group's capsule (saved failing run) and the seed that first hit the

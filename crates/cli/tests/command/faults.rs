@@ -337,10 +337,14 @@ fn capsule_keeps_its_heading_although_its_run_violates_more() {
     let capsule = fs::read_dir(folder.join("reports/failures")).unwrap().next().unwrap().unwrap().path();
     // Shrinking an invariant's violation can give such a capsule, because it stops each run there.
     let text = fs::read_to_string(capsule).unwrap().replace("acknowledged_means_kept", "commit_durability");
-    fs::write(folder.join("b.json"), text).unwrap();
-    for command in ["why", "run"] {
-        let text = stdout(&cli_command(&[command, "b.json"]).current_dir(&folder).output().unwrap());
-        assert_says(&unwrapped(&text), &["FAIL committed entry not durable", ": acknowledged operation is not durable"]);
+    let mut capsule: Value = serde_json::from_str(&text).unwrap();
+    let run = output_of(&folder, "run a.json --seed 1 --bug half-is-a-majority-of-copies", 1);
+    let step = run.split_once("Also at step ").and_then(|(_, rest)| rest.split_once(':')).unwrap().0;
+    capsule["found"]["step"] = step.parse::<u64>().unwrap().into();
+    fs::write(folder.join("b.json"), capsule.to_string()).unwrap();
+    for command in ["why", "replay"] {
+        let text = output_of(&folder, &format!("{command} b.json"), 1);
+        assert_says(&text, &["FAIL committed entry not durable", ": acknowledged operation is not durable"]);
     }
 }
 
@@ -369,152 +373,4 @@ fn missed_expectation_of_the_suite_is_put_in_words_and_has_steps() {
         output_of(&folder_with("suite", ""), &format!("fuzz suite/busy-transfer --seeds 1 --set {lost}"), 3);
     assert_says(&text, &["Leadership must move to a healthy follower", "is asked to transfer leadership"]);
     assert!(!text.contains("expected `leader"), "{text}");
-}
-
-#[test]
-fn explanation_calls_a_fault_by_its_own_name() {
-    for (action, phrase) in
-        [("restore", "disk is restored from a backup"), ("kill", "n1 is killed"), ("stop", "n1 is stopped")]
-    {
-        let fields = format!(
-            r#"{WRITERS}, beyond_raft: true, expect: [{{ sometimes: "term > 9" }}], timeline: [
-                {{ at: "1s", do: {{ backup: {{ node: "n1" }} }} }},
-                {{ at: "3s", do: {{ {action}: {{ node: "n1" }} }}, for: "100ms" }}]"#
-        );
-        let text = output_of(&folder_with("own-name", &fields), "run a.json -v", 3);
-        let words = Vec::from_iter(text.split_whitespace()).join(" ");
-        assert!(words.contains(phrase) && !words.contains("wiped") && !words.contains("a wipe"), "{text}");
-    }
-}
-
-#[test]
-fn fault_is_counted_under_its_own_name() {
-    for (name, arguments) in [
-        ("throttle", "node: 'n1', link_rate: '1MB/s'"),
-        ("slow_link", "node: 'n1', latency: '5ms'"),
-        ("slow_disk", "node: 'n1', sync: '5ms'"),
-        ("kill", "node: 'n1'"),
-        ("stop", "node: 'n1'"),
-        ("cut_quorum", "node: 'n1'"),
-        ("drop", "kind: 'append_entries'"),
-        ("straggle", "kind: 'append_entries'"),
-    ] {
-        let fields = format!(
-            "capacity: {{ link_rate: '9MB/s' }}, timeline: [{{ at: '1s', do: {{ {name}: {{ {arguments} }} }}, for: '99ms' }}]"
-        );
-        let folder = folder_with("counts", &fields);
-        for command in ["run a.json -v", "fuzz a.json --seeds 1 -v"] {
-            let text = output_of(&folder, command, 0);
-            assert_eq!(text.matches(&format!(" {name} 1 ")).count(), 2, "{text}");
-        }
-    }
-}
-
-#[test]
-fn explanation_gives_each_fault_its_own_filter() {
-    let fields = format!(
-        r#"{WRITERS}, timeline: [{{ at: "0s", do: {{ drop: {{ from: "n1", to: "n2" }} }}, standing: true }},
-            {{ at: "0s", do: {{ drop: {{ kind: "append_entries_reply", from: "n3" }} }}, standing: true }},
-            {{ at: "0s", do: {{ timeout: {{ node: "n1" }} }} }}]"#
-    );
-    let text = output_of(&folder_with("filters", &fields), "why a.json --set nodes=5 --bug waits-for-everybody", 3);
-    assert_says(&text, &["keeps dropping AppendEntries reply messages from n3 to", "; messages from n1 to n2"]);
-    for (fault, phrase) in [
-        ("drop: { kind: 'append_entries', term: 1 }", "drops AppendEntries messages of term 1 for"),
-        ("slow_link: { node: 'n1', one_way: 'out', latency: '99ms' }", "loses messages from n1 for"),
-    ] {
-        let fields = format!(
-            r#"{WRITERS}, expect: [{{ measured: {{ what: "commit_latency", percent: 100, at_most: "90ms" }} }}],
-            timeline: [{{ at: "0s", do: {{ timeout: {{ node: "n1" }} }} }}, {{ at: "1s", do: {{ {fault} }}, for: "1s" }}]"#
-        );
-        assert_says(&output_of(&folder_with("filter", &fields), "why a.json", 3), &[phrase]);
-    }
-}
-
-#[test]
-fn run_that_stops_before_its_expected_violation_names_the_waiver() {
-    let fields = r#"beyond_raft: true, expect: [{ violates: "leader_completeness" }], timeline: [
-        { at: "0s", do: { timeout: { node: "n1" } } },
-        { at: "300ms", do: { isolate: { node: "n3" } } },
-        { at: "310ms", id: "w", do: { request: { node: "n1", client: 1, what: { put: 0 } } } },
-        { when: "completed(w)", do: [{ wipe: { node: "n2" } }, { crash: { node: "n1" } }, "heal", { restart: { node: "n2" } }] }]"#;
-    let folder = folder_with("amnesia", fields);
-    let waiver = "--waive acknowledged_means_kept";
-    for command in ["run a.json", "fuzz a.json --seeds 1 --no-shrink"] {
-        assert_says(&output_of(&folder, command, 1), &[waiver]);
-    }
-    output_of(&folder, &format!("run a.json {waiver}"), 0);
-}
-
-#[test]
-fn timeout_has_an_effect_only_if_it_starts_an_election() {
-    let timeout = r#"{ at: "0s", do: { timeout: { node: "n1" } } }"#;
-    let folder = folder_with("ignored-timeout", &format!("timeline: [{timeout}]"));
-    assert_says(&output_of(&folder, "run a.json --set lease_reads=1", 0), &["(no effect)", "started no election"]);
-    assert!(!output_of(&folder, "run a.json --set pre_vote=1", 0).contains("no effect"));
-    // The node reads its inbox in order, so a heartbeat from before the timeout cancels it.
-    for (time, remark) in [("1s", "to resume)"), ("1200ms", "to resume; no effect)")] {
-        let fields = format!(
-            r#"timeline: [{timeout}, {{ at: "1s", do: {{ pause: {{ node: "n2" }} }}, for: "220ms" }},
-                {{ at: "{time}", do: {{ timeout: {{ node: "n2" }} }} }}]"#
-        );
-        assert_says(&output_of(&folder_with("queued-timeout", &fields), "run a.json -v", 0), &[remark]);
-    }
-}
-
-#[test]
-fn overview_says_what_an_entry_waited_for() {
-    for (obstacle, action, remark) in [
-        (
-            "delay: { kind: 'append_entries_reply', from: 'n3', nth: 1, takes: '1500ms' }",
-            "replace_disk: { node: 'n3' }",
-            "(waited until 2.6s for n3's messages in flight)",
-        ),
-        ("pause: { node: 'n2' }", "replace_disk: { node: 'n3' }", "waited in vain for n3's removal to commit"),
-        ("pause: { node: 'n1' }", "transfer: { node: 'n1', to: 'n2' }", "(waited for n1 to resume)"),
-        ("stall_disk: { node: 'n1' }", "snapshot: { node: 'n1' }", "(waited for n1's stalled disk)"),
-        ("pause: { node: 'n3' }", "stop: { node: 'n1' }", "for another leader)"),
-    ] {
-        let fields = format!(
-            r#"{WRITERS}, members: 3, timeline: [{{ at: "0s", do: {{ timeout: {{ node: "n1" }} }} }},
-                {{ at: "1s", do: {{ {obstacle} }} }}, {{ at: "1100ms", do: {{ {action} }} }}]"#
-        );
-        assert_says(&output_of(&folder_with("waits", &fields), "run a.json -v", 0), &[remark]);
-    }
-}
-
-#[test]
-fn capsule_keeps_its_heading_although_its_run_violates_more() {
-    let folder = folder_with("heading", WRITERS);
-    output_of(&folder, "fuzz a.json --seed 1 --no-shrink --bug half-is-a-majority-of-copies", 1);
-    let capsule = fs::read_dir(folder.join("reports/failures")).unwrap().next().unwrap().unwrap().path();
-    // Shrinking an invariant's violation can give such a capsule, because it stops each run there.
-    let text = fs::read_to_string(capsule).unwrap().replace("acknowledged_means_kept", "commit_durability");
-    let mut capsule: Value = serde_json::from_str(&text).unwrap();
-    let run = output_of(&folder, "run a.json --seed 1 --bug half-is-a-majority-of-copies", 1);
-    let step = run.split_once("Also at step ").and_then(|(_, rest)| rest.split_once(':')).unwrap().0;
-    capsule["found"]["step"] = step.parse::<u64>().unwrap().into();
-    fs::write(folder.join("b.json"), capsule.to_string()).unwrap();
-    for command in ["why", "replay"] {
-        let text = output_of(&folder, &format!("{command} b.json"), 1);
-        assert_says(&text, &["FAIL committed entry not durable", ": acknowledged operation is not durable"]);
-    }
-}
-
-#[test]
-fn advice_on_accepting_is_one_sentence_of_a_campaign_without_a_panic() {
-    let folder = folder_with("accept", "");
-    fs::write(folder.join("whitewater.toml"), "system = 'whitewater'\n").unwrap();
-    let text = output_of(&folder, "fuzz a.json --seeds 1 --no-shrink --bug forgets-vote", 1);
-    assert!(text.contains("add -v for their") && !text.contains("cause = "), "{text}");
-    assert!(!output_of(&folder, "run a.json --bug forgets-vote", 1).contains("To accept"));
-    assert_says(&output_of(&folder, "run a.json --bug forgets-vote -v", 1), &["cause = "]);
-    if cfg!(unix) {
-        let script = r#"while read -r line; do case "$line" in
-            '{"hello"'*) echo '{"name":"a"}' ;; *) echo '{"panic":"TypeError"}' ;; esac; done"#;
-        fs::write(folder.join("a.sh"), script).unwrap();
-        fs::write(folder.join("whitewater.toml"), "program = 'sh a.sh'\n").unwrap();
-        let text = output_of(&folder, "fuzz a.json --seeds 1 --no-shrink --report-dir panic", 1);
-        assert!(text.contains("TypeError") && !text.contains("To accept"), "{text}");
-    }
 }

@@ -80,7 +80,12 @@ impl ExplainedRun<'_> {
     pub fn render(&self) -> StyledText {
         let mut output = system_line(self.subject);
         let seed_caption = scenario_seed_caption(&self.subject.scenario, self.verdict.seed, self.story);
-        output.append(explanation_with_caption(self.verdict, named_violation(self.subject, self.verdict), self.story, seed_caption));
+        output.append(explanation_with_caption(
+            self.verdict,
+            named_violation(self.subject, self.verdict),
+            self.story,
+            seed_caption,
+        ));
         let notes = match self.verdict.outcome() {
             Outcome::Held => unchecked_in_run(self.subject, self.verdict),
             // A missed bound is a prediction too.

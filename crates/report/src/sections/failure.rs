@@ -4,8 +4,8 @@ use crate::sections::exemptions::{expected_violation_hint, hint_line, waiver_hin
 use crate::sections::explanation;
 use crate::sections::headline::{
     Severity, UNMET_EXPECTATION_HEADING, detail_line, fail_line, heading_for_details, join_by_severity,
-    named_violation, replay_line, short_property_heading, unmet_expectation_lines, unmet_run_heading,
-    violation_detail_lines, violation_fail_lines,
+    named_violation, replay_line, short_property_heading, suite_requirement, unmet_expectation_lines,
+    unmet_run_heading, violation_detail_lines, violation_fail_lines,
 };
 use crate::sections::shrunk::scenario_seed_caption;
 use crate::subject::Subject;
@@ -176,7 +176,8 @@ impl ScenarioFailures<'_> {
             }
             return output;
         }
-        let shown = [first_property, named_violation(self.subject, verdict).map(|violation| violation.property)];
+        let shown =
+            [first_property, named_violation(self.subject, verdict).map(|violation| violation.property)];
         for InvariantViolation { finding: violation, count } in
             verdict.early.iter().filter(|invariant| !shown.contains(&Some(invariant.finding.property)))
         {
@@ -211,6 +212,7 @@ impl ScenarioFailures<'_> {
             stalled_runs.map_or(self.summary.totals.stalled.min(self.summary.unmet), |count| count.runs);
         let runs = if stall.is_some() { stalled_runs } else { self.summary.unmet };
         let mut output = fail_line(&title, &self.run_count_suffix(runs));
+        output.append(suite_requirement(self.subject, verdict.unmet()).map(detail_line).unwrap_or_default());
         output.append(unmet_expectation_lines(verdict));
         output
             .append(scenario_seed_caption(&self.subject.scenario, verdict.seed, explanation))

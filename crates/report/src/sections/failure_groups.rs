@@ -24,7 +24,7 @@ use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::property::Property;
 use whitewater_sim::internal::expectation_title;
-use whitewater_sim::internal::{ExpectationKind, capacity_heading};
+use whitewater_sim::internal::{ExpectationKind, capacity_heading, read_unmet_fact};
 
 #[doc(hidden)]
 pub use crate::compat::failure_groups::*;
@@ -297,8 +297,14 @@ impl RepresentativeGroup<'_> {
             unmet_heading(&self.group.facts)
         };
         let mut output = fail_line(&title, &self.heading_suffix());
+        let missed = || self.group.facts.iter().filter_map(|fact| read_unmet_fact(fact));
+        let requirement = suite_requirement(self.subject, missed()).filter(|_| !is_violation);
+        let replaced = missed().filter(|result| requirement.is_some() && !verbose && is_invariant(result));
+        let replaced = Vec::from_iter(replaced.map(|result| result.sentence()));
+        output.append(requirement.map(detail_line).unwrap_or_default());
         let details = failure_group_details(self.group)
             .into_iter()
+            .filter(|detail_text| !replaced.contains(detail_text))
             .filter(|detail_text| verbose || should_print_detail(explanation, *property, detail_text));
         for text in details {
             let without_heading =

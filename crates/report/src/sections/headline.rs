@@ -71,7 +71,10 @@ pub(crate) fn violation_heading(violation: &Finding) -> String {
 /// name that the campaign gave it.
 pub(crate) fn named_violation<'a>(subject: &Subject, verdict: &'a Verdict) -> Option<&'a Finding> {
     let recorded = subject.scenario.recorded_failure().map(|failure| failure.property);
-    verdict.violations().find(|violation| Some(violation.property) == recorded).or(verdict.violations().next())
+    verdict
+        .violations()
+        .find(|violation| Some(violation.property) == recorded)
+        .or(verdict.violations().next())
 }
 
 /// Formats the heading of a run that is named after `named`, and whose explanation is about `explained`.

@@ -56,7 +56,8 @@ impl TestReport {
         {
             return output;
         }
-        let can_record = self.suite.is_some() || causes.iter().any(|(cause, _)| self.component_of(cause).is_some());
+        let can_record =
+            self.suite.is_some() || causes.iter().any(|(cause, _)| self.component_of(cause).is_some());
         let command = self.record_command("--record-known-failures");
         // A panic is usually a slip in the code that the user has just written.
         if !verbose && causes.iter().any(|(cause, _)| cause.property() == Property::Panicked) {
@@ -64,9 +65,13 @@ impl TestReport {
         }
         output.plain(match (verbose, can_record) {
             (false, true) => format!("To accept these failures until they are fixed, run `{command}`."),
-            (false, false) => "To accept these failures for now, add -v for their [[known_failure]] entries.".to_owned(),
+            (false, false) => {
+                "To accept these failures for now, add -v for their [[known_failure]] entries.".to_owned()
+            }
             (true, true) => format!("To accept these failures, run `{command}`, or add to whitewater.toml:"),
-            (true, false) => "To accept these failures until they are fixed, add to whitewater.toml:".to_owned(),
+            (true, false) => {
+                "To accept these failures until they are fixed, add to whitewater.toml:".to_owned()
+            }
         });
         output.end_line();
         for (cause, occurrences) in causes.into_iter().filter(|_| verbose) {

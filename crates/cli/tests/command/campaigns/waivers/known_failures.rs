@@ -82,7 +82,10 @@ fn a_known_failure_hides_no_other_failure_of_the_same_run() {
         let text = assert_exit(expected_code, &folder, &command_line);
         assert_contains(&text, "known failure in 1 run");
         assert_contains(text_after_prefix(&text, "FAIL "), heading);
-        add_suggested_known_failures(&folder, &assert_exit(expected_code, &folder, &format!("run {run_args} -v")));
+        add_suggested_known_failures(
+            &folder,
+            &assert_exit(expected_code, &folder, &format!("run {run_args} -v")),
+        );
         assert_exit(0, &folder, &format!("run {run_args}"));
         // Replaying the saved failing run must still fail, although the project file now lists the
         // failure as known.
