@@ -423,6 +423,20 @@ impl<'a> Explainer<'a> {
         let time_point = self.recording.step_end(record.step, record.node);
         Some((record.node, time_point))
     }
+
+    /// Returns the highest index acknowledged by the AppendEntries reply that arrives at trace position
+    /// `arrival_pos`. If the system omits the index from its replies, returns the last index of the request
+    /// that the reply answers (figure 2), or else 0: the reply is not known to acknowledge any entry.
+    pub(super) fn acked_index(&self, arrival_pos: usize) -> Index {
+        let ack = self.record_at(arrival_pos);
+        self.fields.read(ack).last_index().unwrap_or_else(|| {
+            let request = self.recording.trace().step_start(ack.cause).map(|(_, event)| event);
+            let request = request.filter(|record| record.peer == ack.node && record.term == ack.term);
+            request
+                .and_then(|request| self.fields.read(request).entries())
+                .map_or(0, |entries| entries.end - 1)
+        })
+    }
 }
 
 /// The time, step and node of a record.

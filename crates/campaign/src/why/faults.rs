@@ -282,20 +282,19 @@ impl Explainer<'_> {
         let unsynced_count = kept_write_count + lost_write_count;
         let node_records =
             self.records(0, crash_pos).rev().filter(|(_, other_record)| other_record.node == record.node);
-        let write_texts = node_records
-            .filter_map(|(pos, _)| self.describe_write(pos))
+        let writes = node_records
+            .filter_map(|(pos, _)| Some((pos, self.describe_write(pos)?)))
             .take(unsynced_count.min(MAX_LISTED_WRITES) as usize);
-        let mut write_texts: Vec<String> = write_texts.collect();
+        let (write_positions, mut write_texts): (Vec<usize>, Vec<String>) = writes.unzip();
         write_texts.reverse();
         let text = match kept_write_count {
             0 => format!(" and loses {}", pluralize(lost_write_count, "unsynced write")),
             _ => format!(" and loses {lost_write_count} of {unsynced_count} separate unsynced writes"),
         };
         // If the crash lost every unsynced write, the explanation line for the restart already shows
-        // the missing term and entries. List the lost writes then only if they include a metadata key,
-        // which their text shows in backticks.
-        let should_list_writes =
-            kept_write_count > 0 || write_texts.iter().any(|write_text| write_text.contains('`'));
+        // the missing term and entries. List the lost writes then only if they include a metadata key.
+        let should_list_writes = kept_write_count > 0
+            || write_positions.iter().any(|&pos| !self.describe_metadata_changes(pos).is_empty());
         if !should_list_writes || unsynced_count > MAX_LISTED_WRITES {
             text
         } else if kept_write_count == 0 || !self.recording.crash_keeps_write_order {

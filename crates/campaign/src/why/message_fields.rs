@@ -5,7 +5,6 @@
 
 use crate::recording::Recording;
 use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, is_send_of};
-use crate::why::explainer::Explainer;
 use std::ops::Range;
 use whitewater_check::types::Index;
 use whitewater_sim::decoded::Payload;
@@ -205,20 +204,4 @@ fn reports_acks(recording: &Recording) -> bool {
     let has_replicated_entries =
         || acks().any(|(pos, ack)| recording.state(ack.node, recording.moment_after(pos)).last_index > 0);
     !acks().any(omits_index) && (exposes_acked_index || !has_replicated_entries())
-}
-
-impl Explainer<'_> {
-    /// Returns the highest index acknowledged by the AppendEntries reply that arrives at trace position
-    /// `arrival_pos`. If the system omits the index from its replies, returns the last index of the request
-    /// that the reply answers (figure 2), or else 0: the reply is not known to acknowledge any entry.
-    pub(super) fn acked_index(&self, arrival_pos: usize) -> Index {
-        let ack = self.record_at(arrival_pos);
-        self.fields.read(ack).last_index().unwrap_or_else(|| {
-            let request = self.recording.trace().step_start(ack.cause).map(|(_, event)| event);
-            let request = request.filter(|record| record.peer == ack.node && record.term == ack.term);
-            request
-                .and_then(|request| self.fields.read(request).entries())
-                .map_or(0, |entries| entries.end - 1)
-        })
-    }
 }
