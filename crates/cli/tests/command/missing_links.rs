@@ -78,21 +78,16 @@ fn election_without_a_quorum_shows_the_reused_vote_and_the_forced_timeouts() {
     assert!(others.starts_with("forced election timeouts: n1 at 1ms"), "{others}");
 }
 
-/// A node that ignores these replies acts just like one whose calls time out after a heartbeat interval, unless it commits on
-/// others that are as late.
+/// A node that ignores these replies acts just like one whose calls time out after a heartbeat interval.
 #[test]
-fn ignored_reply_is_blamed_only_if_its_call_cannot_have_timed_out() {
-    for (condition, expected, commits) in [
-        ("reply->last_index > *match_index", "it must advance matchIndex", false),
-        ("reply->last_index >= *match_index", "instead of lowering nextIndex", true),
+fn ignored_reply_is_blamed_only_if_it_came_within_a_heartbeat_interval() {
+    for (condition, expected) in [
+        ("reply->last_index > *match_index", "it must advance matchIndex"),
+        ("reply->last_index >= *match_index", "instead of lowering nextIndex"),
     ] {
         let (blamed, others) = explain_with_latency(condition, "0", Some("20ms"));
         assert!(blamed.concat().contains(expected), "{blamed:?} {others:?}");
         let (blamed, others) = explain_with_latency(condition, "0", Some("30ms"));
-        if commits {
-            assert!(blamed.concat().contains(expected), "{blamed:?} {others:?}");
-            continue;
-        }
         assert_eq!(blamed, [""; 0]);
         let line = others.iter().find(|line| line.contains(expected)).unwrap_or_else(|| panic!("{others:?}"));
         assert!(line.contains("may have timed out") && line.contains("take at least 6"), "{line}");

@@ -295,6 +295,8 @@ class StopsAtEof(Streams):
 
 class TrustsRead(Streams):
     async def read(self, reader, writer):
+        # Later releases of Python close the connection of a handler that raises, which would repair it.
+        writer.transport.close = lambda: None
         while header := await reader.read(4):
             self.raft.receive(pickle.loads(await reader.read(int.from_bytes(header, "big")))["body"])
 
