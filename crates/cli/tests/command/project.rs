@@ -512,7 +512,7 @@ fn merge_rejects_shards_if_the_program_has_since_been_edited() {
 fn suite_fails_if_a_known_failure_ends_every_run() {
     let folder = create_project("all-known", &format!("{PROGRAM_SETTING}regressions = 'kept'"));
     let command_line = "test -k brief --budget 1 --no-shrink";
-    let text = assert_exit(&folder, command_line, 1);
+    let text = assert_exit(&folder, &format!("{command_line} -v"), 1);
     assert_contains_all(&text, &["no regression tests in kept"]);
     let known_failure_lines: Vec<&str> =
         text.lines().skip_while(|line| !line.contains("[[known")).take(4).collect();

@@ -196,10 +196,10 @@ pub(crate) fn unmet_expectation_lines(verdict: &Verdict) -> StyledText {
 
 /// Says in words what a scenario of the suite requires, if `missed` has one of its predicates. The user has not written
 /// that, and cannot know its names.
-pub(crate) fn suite_requirement<'a>(
-    subject: &'a Subject,
+pub(crate) fn suite_requirement(
+    subject: &Subject,
     missed: impl IntoIterator<Item: Borrow<ExpectationResult>>,
-) -> Option<&'a str> {
+) -> Option<&str> {
     // A capsule has its scenario's name, but a description of its own.
     let is_of_suite = subject.file.starts_with("suite/") && subject.scenario.recorded_failure().is_none();
     (is_of_suite && missed.into_iter().any(|result| is_invariant(result.borrow())))

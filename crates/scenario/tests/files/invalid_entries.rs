@@ -39,7 +39,7 @@ const TIMELINE_CASES: &[ErrorCase] = &[
         "unknown name",
         "`append_entries_reply`",
     ),
-    (r#"{ "at": "1s", "do": { "drop": { "kind": "preVote" } } }"#, 42, "unknown name `preVote`", ""),
+    (r#"{ "at": "1s", "do": { "drop": { "kind": "preVote" } } }"#, 42, "unknown name `preVote`", "`PreVote`"),
     (r#"{ "at": "1s", "do": { "drop": { "kind": 7 } } }"#, 42, "a message type such as", ""),
     (r#"{ "at": "1s", "do": { "drop": { "knid": "request_vote" } } }"#, 34, "unknown field `knid`", "`kind`"),
     (r#"{ "at": "1s", "do": { "drop": { "from": "n9" } } }"#, 42, "there is no n9", ""),
