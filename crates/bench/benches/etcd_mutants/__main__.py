@@ -46,6 +46,8 @@ class Result:
     fails_own_tests: bool
     # The heading of Whitewater's failure, or None after a pass.
     failure: str | None
+    # Whether the edit changes a value or skips a statement in any run.
+    is_reached: bool = True
 
 
 def run(folder: Path, *command: str | Path) -> str:
@@ -71,22 +73,30 @@ def prepare(folder: Path, whitewater: Path) -> tuple[str, list[str]]:
 
 
 def try_mutant(folder: Path, whitewater: Path, number: int, name: str) -> Result:
-    def attempt(place: Path, *command: str | Path) -> subprocess.CompletedProcess[str]:
-        environment = {**os.environ, "MUTANT": str(number), "NO_COLOR": "1"}
+    """Number 0 is the unchanged library. It must be tried first, because it lists the mutants that the suite reaches."""
+    reached = folder / "reached.txt"
+
+    def attempt(place: Path, *command: str | Path, listing: Path | None = None) -> subprocess.CompletedProcess[str]:
+        environment = {**os.environ, "MUTANT": str(number), "REACHED": str(listing or ""), "NO_COLOR": "1"}
         return subprocess.run([*LIMITS, *command], cwd=place, env=environment, capture_output=True, errors="replace", check=False)
 
     fails_own_tests = any(
         attempt(folder / "library" / ("" if test.stem == "raft" else test.stem), test, "-test.failfast", "-test.timeout=20s").returncode
         for test in sorted((folder / "tests").iterdir())
     )
+    # Runs are deterministic, so these would repeat those of the unchanged library.
+    if number and str(number) not in reached.read_text().split():
+        return Result(name, fails_own_tests, None, is_reached=False)
     # A failure saves regressions, which the next mutant must not run.
     project = folder / f"mutant-{number}"
     project.mkdir()
     for file in ["whitewater.toml", "whitewater-baseline.json"]:
         shutil.copy(folder / "etcd" / file, project)
     (project / "etcd-raft").symlink_to(folder / "etcd/etcd-raft")
-    test = attempt(project, whitewater, "test", "--no-build", "--fail-fast", "--no-shrink", "-j", "1")
+    test = attempt(project, whitewater, "test", "--no-build", "--fail-fast", "--no-shrink", "-j", "1", listing=None if number else reached)
     shutil.rmtree(project)
+    if "error: the program exited" in test.stderr:
+        return Result(name, fails_own_tests, "the program exited at its start")
     if test.returncode not in (0, 1, 3, 6):
         raise RuntimeError(f"exit {test.returncode}: {name}\n{test.stdout}{test.stderr}")
     headings = re.findall(r"^FAIL (.*)", test.stdout, re.MULTILINE) or test.stdout.splitlines()
@@ -126,7 +136,8 @@ def render(results: list[Result], version: str, total: int, seed: int) -> str:
     groups: dict[str, list[Result]] = {}
     for result in results:
         if result.failure is None:
-            groups.setdefault(labels.get(result.name, "Not examined."), []).append(result)
+            default = "Not examined." if result.is_reached else "The edit makes no difference in any run."
+            groups.setdefault(labels.get(result.name, default), []).append(result)
     for label, members in sorted(groups.items()):
         lines += ["", label, "", *(f"- `{result.name}`{' *' if result.fails_own_tests else ''}" for result in members)]
     return "\n".join(lines) + "\n"

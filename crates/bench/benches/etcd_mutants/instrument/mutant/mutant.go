@@ -2,35 +2,58 @@
 package mutant
 
 import (
+	"fmt"
 	"os"
 	"strconv"
 )
 
 type integer interface{ ~int | ~uint64 }
 
-// Number is the selected mutant, or 0 for none.
-var Number, _ = strconv.Atoi(os.Getenv("MUTANT"))
+var (
+	// selected is the mutant to run, or 0 for none.
+	selected, _ = strconv.Atoi(os.Getenv("MUTANT"))
+	// reachedFile, if set, gets the number of each mutant that would have made a difference.
+	reachedFile = os.Getenv("REACHED")
+	reached     = map[int]bool{}
+)
+
+// Is reports whether a mutant is selected. It is called only where that makes a difference.
+func Is(number int) bool {
+	if reachedFile != "" && !reached[number] {
+		reached[number] = true
+		file, err := os.OpenFile(reachedFile, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
+		if err != nil {
+			panic(err)
+		}
+		defer file.Close()
+		fmt.Fprintln(file, number)
+	}
+	return number == selected
+}
 
 func Force(ifTrue, ifFalse int, condition bool) bool {
-	return Number == ifTrue || Number != ifFalse && condition
+	if condition {
+		return !Is(ifFalse)
+	}
+	return Is(ifTrue)
 }
 
 func Compare[T integer](number int, operator string, a, b T) bool {
 	if a == b {
-		return (len(operator) == 2) != (Number == number)
+		return (len(operator) == 2) != Is(number)
 	}
 	return (a < b) == (operator[0] == '<')
 }
 
 func Add[T integer](number int, a, b T) T {
-	if Number == number {
+	if Is(number) {
 		return a
 	}
 	return a + b
 }
 
 func Subtract[T integer](number int, a, b T) T {
-	if Number == number {
+	if Is(number) {
 		return a
 	}
 	return a - b
