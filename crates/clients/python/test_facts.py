@@ -202,6 +202,27 @@ class RepliesEarly(Raft):
             self.reply(command, self.last_index())
 
 
+class StepsDownWithoutTimer(Raft):
+    def enter_term(self, term: int) -> None:
+        self.role = "follower"
+        super().enter_term(term)
+
+
+class AnswersReplacedEntry(Raft):
+    pending: tuple[str, int] | None = None
+
+    def request(self, command: str, read_only: bool) -> None:
+        super().request(command, read_only)
+        if self.role == "leader":
+            self.pending = command, self.last_index()
+
+    def commit(self, index: int) -> None:
+        super().commit(index)
+        if self.role != "leader" and self.pending and self.pending[1] <= index:
+            self.reply(*self.pending)
+            self.pending = None
+
+
 def at(millis: int, action: str, lasts: int = 0, **fields: object) -> dict[str, object]:
     return {"at": f"{millis}ms", "do": {action: fields}, **({"for": f"{lasts}ms"} if lasts else {})}
 
@@ -291,6 +312,21 @@ CASES: dict[type[Raft], tuple[list[dict[str, object]], str, str]] = {
         "n2 sends n1 a heartbeat with commit index 2, although n1 has not acknowledged entry 2",
         "learns from",
     ),
+    StepsDownWithoutTimer: (
+        [
+            at(20, "isolate", 20, node="n3"),
+            write(25),
+            {**at(40, "crash", node="n2"), "standing": True},
+            at(45, "timeout", node="n3"),
+        ],
+        "n1 does not set its election timer as follower in term 2 breaks",
+        "n3 does not",
+    ),
+    AnswersReplacedEntry: (
+        [at(20, "isolate", 60, node="n1"), write(30), at(40, "timeout", node="n2")],
+        "at index 2, where its log has entry 2 (term 2, no-op) breaks",
+        "before entry",
+    ),
     SendsNegativeTerm: ([], "sent a wrong last log entry", "breaks"),
 }
 
@@ -319,7 +355,9 @@ def is_explained(node: type[Raft], folder: str) -> bool:
     Path(folder, "case.json").write_text(json.dumps(scenario))
     result = json.loads(run(node, folder, "why", "case.json", "--format", "json"))
     text = "\n".join([*result["facts"], *(line["text"] + " breaks" * line["broken"] for line in result["why"])])
-    if required in text and forbidden not in text:
+    # The text is the same if the heartbeat timer is blamed, which fires later.
+    is_blame_late = node is StepsDownWithoutTimer and any(line["broken"] and int(line["time_ns"]) > 50_000_000 for line in result["why"])
+    if required in text and forbidden not in text and not is_blame_late:
         return True
     print(f"{node.__name__} must say `{required}` and not `{forbidden}`:\n{text}")
     return False

@@ -2,6 +2,7 @@
 //! was based on, and whether the node could know that its state was up to date.
 
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
+use crate::why::format::format_entry_with_command;
 use crate::why::priority::Priority;
 use crate::why::window::has_start;
 use whitewater_check::types::{Command, Index, NodeId};
@@ -77,6 +78,18 @@ impl Explainer<'_> {
                  reply only after the apply"
             );
             self.blame_record(pos, "figure 2", text);
+        } else if step_ended
+            && client_operation.is_some_and(|client_operation| !client_operation.operation.is_read())
+            && let Some(entry) = self.recording.entry(node, index, time_point)
+            && entry.command != Some(command)
+            && self.was_never_applied(pos)
+        {
+            let text = format!(
+                "{node} replies to {command}{operation_text} at index {index}, where its log has {}",
+                format_entry_with_command(index, entry)
+            );
+            self.blame_record(pos, "figure 2", text);
+            self.queue_explanation(ExplainTask::Commit(node, index, time_point));
         } else {
             let text = format!("{node} replies to {command}{operation_text} at index {index}");
             self.add_line(Priority::CLIENT_REPLY, pos, "§8", text);
@@ -88,6 +101,15 @@ impl Explainer<'_> {
     fn was_unapplied(&self, index: Index, pos: usize) -> bool {
         let is_apply =
             |record: &Record| record.what == RecordKind::Applied && record.event().log_index() >= index;
+        has_start(self.recording) && !self.records(0, pos).any(|(_, record)| is_apply(record))
+    }
+
+    /// Returns true if the trace has the whole run, and no node has applied the request that the reply at `pos` answers.
+    fn was_never_applied(&self, pos: usize) -> bool {
+        let is_apply = |record: &Record| {
+            record.what == RecordKind::Applied
+                && record.event().request() == self.record_at(pos).event().request()
+        };
         has_start(self.recording) && !self.records(0, pos).any(|(_, record)| is_apply(record))
     }
 

@@ -252,7 +252,7 @@ impl<'a> Explainer<'a> {
         let before = self.recording.state(node, self.recording.moment_before(step_pos));
         let after = self.recording.state(node, step_end);
         let mut clause = if after.last_index > index && before.last_index > index {
-            say!(", and keeps {}", format_entry_range(index + 1, after.last_index.min(before.last_index)))
+            say!(", and keeps {}", format_entry_range(index + 1, after.last_index))
         } else if before.last_index > index {
             say!(", and deletes {}", format_entry_range(index + 1, before.last_index))
         } else {

@@ -447,8 +447,10 @@ impl Explainer<'_> {
             }
             Some(kept_entry) if entry_before == entry_after => {
                 (kept_entry.term != leader_entry.term).then(|| {
+                    // A program's log is known from its writes, unless it reports the one in its memory.
+                    let disk_clause = if self.recording.is_of_program { ", at least on disk" } else { "" };
                     let text = format!(
-                        "{node} accepts {} from {leader} but keeps its conflicting {}",
+                        "{node} accepts {} from {leader} but keeps its conflicting {}{disk_clause}",
                         format_entry(index, leader_entry),
                         format_entry(index, kept_entry)
                     );

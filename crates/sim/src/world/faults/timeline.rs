@@ -142,6 +142,12 @@ impl Timeline {
             {
                 "no node had one of its roles, or that node is named in another group".to_owned()
             }
+            (_, ActionState::AwaitingTarget)
+                if self.blocked_reasons[action_index].is_none()
+                    && matches!(plan.timeline[action_index].act, Action::Partition(_)) =>
+            {
+                "it would cut no link, because all nodes are in one group".to_owned()
+            }
             (_, ActionState::AwaitingTarget) => self.blocked_reasons[action_index]
                 .unwrap_or("no node or message matched its target")
                 .to_owned(),

@@ -37,6 +37,8 @@ impl Chain<'_> {
             .filter(|time_point| recording.step_event(node, *time_point).is_some())
             .last()
             .filter(|no_timer_time_point| !self.run.may_await_custom_timer(*no_timer_time_point))?;
+        let no_timer_time_point =
+            self.step_down_without_timer(node, no_timer_time_point).unwrap_or(no_timer_time_point);
         let state_without_timer = recording.state(node, no_timer_time_point);
         let timer_name = if state_without_timer.role == Role::Leader { "heartbeat" } else { "election" };
         let topic =
@@ -48,6 +50,27 @@ impl Chain<'_> {
         );
         let (pos, _) = recording.step_event(node, no_timer_time_point)?;
         Some(MissingLink::new(pos, "§5.2", text).about(topic))
+    }
+
+    /// Finds the step in which `node` stopped leading, if only its last heartbeat timer ran from then until `end`.
+    fn step_down_without_timer(&self, node: NodeId, end: Moment) -> Option<Moment> {
+        let recording = self.recording;
+        let earlier =
+            || self.run.step_end_time_points(node).rev().skip_while(|time_point| *time_point >= end);
+        // A node that counts ticks needs no other timer, so the step that omits the next tick is the faulty one.
+        earlier().find(|time_point| recording.timers(node, *time_point).election.is_some())?;
+        let timers = recording.timers(node, earlier().next()?);
+        let mut step_down = None;
+        for time_point in earlier().filter(|_| timers.election.is_none()) {
+            if recording.state(node, time_point).role == Role::Leader {
+                return step_down.filter(|_| recording.timers(node, time_point) == timers);
+            }
+            if recording.timers(node, time_point) != timers {
+                break;
+            }
+            step_down = Some(time_point);
+        }
+        None
     }
 
     /// Finds a voter that repeatedly times out without requesting votes from enough live nodes to win.
