@@ -28,6 +28,16 @@ class CommitsBeforeSync(Raft):
         super().send_to_all()
 
 
+class IgnoresKnownSnapshots(Raft):
+    """Does not answer a snapshot that it has. In a busy cluster, the next snapshot hides that."""
+
+    def install_snapshot(self, sender: int, term: int, prev_log_index: int, prev_log_term: int, state: str) -> None:
+        if term < self.term or prev_log_index > self.commit_index:
+            super().install_snapshot(sender, term, prev_log_index, prev_log_term, state)
+        else:
+            self.follow(sender)
+
+
 class RequestsPostponeElections(Raft):
     """Resets its election timer for every client request, so a busy cluster elects no leader."""
 
@@ -265,6 +275,8 @@ def check_recovery() -> None:
     check("RepairsOnlyOnWrites", "run behind.json --seeds 6", 3, "is idle but n3 did not catch up", "0 runs passed")
     for variant in ["Raft", "HeartbeatsAreNoOps", "Hibernates", "NoInitialEntry"]:
         check(variant, "run busy.json behind.json restarted.json --seeds 4", 0)
+    check("IgnoresKnownSnapshots", "test -k lost-snapshot-reply --budget 1 --no-shrink", 3, "still sends snapshots",
+          hello={"options": ["snapshot_every"]})
     check("Raft", "run overloaded.json --seeds 2", 0)
     assert "partly checked" not in check("SendsOneEntryPerHeartbeat", "run backlog.json", 0)
     check("HibernatesEarly", "run behind.json --seeds 6", 3, "0 runs passed", "declare `hibernates`")
@@ -286,7 +298,7 @@ def check_causes() -> None:
     entry = f'[[known_failure]]\nproperty = "progress"\ncause = "{cause}"\nreason = "not fixed"'
     check("RepairsOnlyOnWrites", "run behind.json", 0, "KNOWN: progress", project=entry)
     check("RepairsOnlyOnWrites", "run behind.json --set name=other", 0, "KNOWN: progress", project=entry)
-    check("WaitsBeforeElections", "run restarted.json", 3, "no node that could win requests votes", project=entry)
+    check("WaitsBeforeElections", "run restarted.json -v", 3, "no node that could win requests votes", project=entry)
     earlier = entry.replace(cause, "node does not catch up in behind")
     check("RepairsOnlyOnWrites", "run behind.json", 0, "1 unbounded known failure", project=earlier)
 

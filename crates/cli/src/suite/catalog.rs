@@ -130,6 +130,10 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
         .taking_steps(450)
         .for_programs(450, 3)
         .forcing_timeout(),
+    SuiteScenario::with_text("lost-snapshot-reply", include_str!("lost-snapshot-reply.json"))
+        .taking_steps(250)
+        .forcing_timeout()
+        .requiring(FeatureRequirement::AllOptions(&["snapshot_every"])),
     SuiteScenario::with_text("full-window", include_str!("full-window.json")).taking_steps(2_000),
     SuiteScenario::with_text("long-pipeline", include_str!("long-pipeline.json"))
         .taking_steps(4_500)
