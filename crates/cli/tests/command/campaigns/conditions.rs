@@ -123,7 +123,7 @@ fn replacing_a_disk_clears_its_faults() {
             r#"min_runs: 1, expect: [{ sometimes: "completed(it) and n3.commit >= n1.commit" }]"#;
         let (exit_code, printed) =
             run_cli(&["run", "-v", path_str(&write_scenario("conditions-disk", &timeline, expect_field))]);
-        assert!(exit_code == Some(0) && printed.contains("wipe 1"), "{fault}: {printed}");
+        assert!(exit_code == Some(0) && printed.contains("replace_disk 1"), "{fault}: {printed}");
     }
 }
 
@@ -137,7 +137,7 @@ fn disk_swap_wipes_a_node_only_after_its_removal_from_the_cluster() {
         );
         let (exit_code, printed) =
             run_cli(&["run", "-v", path_str(&write_scenario("conditions-swap", &timeline, ""))]);
-        assert_eq!((exit_code, printed.contains("wipe 1")), (Some(0), should_wipe), "{printed}");
+        assert_eq!((exit_code, printed.contains("swap_disk 1")), (Some(0), should_wipe), "{printed}");
     }
 }
 
