@@ -312,6 +312,19 @@ class DenialsResetTimer(Raft):
         super().request_vote(sender, term, last_log_index, last_log_term)
 
 
+class HastyWithoutDrift(DenialsResetTimer):
+    """n3 has a short timeout of its own, so bad timing excuses nothing."""
+
+    def set_election_timer(self) -> None:
+        if self.id == 3:
+            self.set_timer(0, 140_000_000)
+        else:
+            super().set_election_timer()
+
+    def timer(self, timer: str | int) -> None:
+        super().timer("election" if timer == 0 else timer)
+
+
 class RetriesEveryRejection(Raft):
     def append_entries(self, sender: int, term: int, *arguments: Any, **fields: Any) -> None:
         self.asked: int = fields["prev_log_index"]
@@ -401,6 +414,7 @@ SCENARIOS |= {
     "far": {"network": {"latency": "30ms"}, "timeline": [ELECT, WRITE, TRANSFER]},
     "hasty": {"start": [{"node": ["n1", "n2"], "term": 1, "log": [1]}],
               "timeline": [{**lasting("drift", node="n3", rate=3), "at": "0ms"}, {**ELECT, "do": {"timeout": {"node": "n3"}}}]},
+    "stale": {"start": [{"node": ["n1", "n2"], "term": 1, "log": [1]}]},
     "conflict": {"network": {"latency": "1ms", "duplicate": 0.2}, "timeline": [ELECT],
                  "start": [{"node": ["n1", "n2"], "term": 2, "entries": 60}, {"node": "n3", "term": 1, "entries": 60}]},
 }
@@ -465,11 +479,13 @@ def check_blame() -> None:
         ("MisstatesPreviousTerm", "behind", "sends prevLogTerm 0 for entry 1"),
         ("WrongHint", "conflict", "rejects prevLogIndex 60, but suggests prevLogIndex 60"),
         ("DeniesEqualLogs", "restarted", "although it has cast no other vote"),
-        ("DenialsResetTimer", "hasty", "resets its election timer on n3's RequestVote"),
+        ("HastyWithoutDrift", "stale", "resets its election timer on n3's RequestVote"),
         ("RetriesEveryRejection", "conflict", "each rejection causes a retry"),
     ]:
         output = check(variant, f"run {scenario}.json", 3, blamed)
         assert output.count(" breaks ") == output.count(blamed), output
+    # The control run ends the drift, and the cluster recovers, so the pass must name the gap and the habit.
+    check("DenialsResetTimer", "run hasty.json", 0, "RECOVERY NEVER CHECKED", "resets its election timer when it refuses a vote")
     check("MisstatesSnapshotTerm", "run compacted.json", 1, "sends InstallSnapshot (term 1, index 4) to n3, although it does not lead")
     # If the sender itself has led the misstated term, a waiver leaves the bug to the liveness check.
     check("MisstatesSnapshotTerm", "run re-elected.json --waive elected_by_a_quorum", 3, "every later InstallSnapshot with an earlier term (1)")
