@@ -37,6 +37,9 @@ Each goes to the library's own tests, and to `whitewater test --fail-fast` with 
 |---|--:|--:|
 | Whitewater fails | {both} | {ours} |
 | Whitewater passes | {theirs} | {neither} |
+
+The blind result for seed 1 was 92 of 150, against 121 for etcd's tests. Two more fail because the adapter also proposes membership changes too early.
+The default profile [covers](../crates/whitewater/docs/kits/etcd-raft.md) 85% of the statements in these files, measured once; most of the rest are panics, errors and `String` methods.
 """
 
 
@@ -136,7 +139,7 @@ def render(results: list[Result], version: str, total: int, seed: int) -> str:
     groups: dict[str, list[Result]] = {}
     for result in results:
         if result.failure is None:
-            default = "Not examined." if result.is_reached else "The edit makes no difference in any run."
+            default = "Not examined." if result.is_reached else "No run reaches the edit, or it changes no value. Most are in checks of arguments and invariants."
             groups.setdefault(labels.get(result.name, default), []).append(result)
     for label, members in sorted(groups.items()):
         lines += ["", label, "", *(f"- `{result.name}`{' *' if result.fails_own_tests else ''}" for result in members)]

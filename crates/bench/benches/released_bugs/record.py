@@ -43,12 +43,12 @@ def render(bugs: list[Bug], trials: Trials, searches: dict[Bug, Trial]) -> str:
     seconds = {bug: search.cpu_seconds for bug, search in searches.items() if bug.result(trials) == "found" and bug.failing_runs(search)}
     return f"""# Released bugs
 
-Of {len(bugs)} bugs that other projects released and later fixed, Whitewater finds {results.count("found")} and misses {results.count("missed")}.
-Found within a CPU minute: {sum(time <= 60 for time in seconds.values())}. Not run: {results.count("not run")}.
+Whitewater finds {results.count("found")} of {len(bugs)} bugs that other projects released and later fixed, {sum(time <= 60 for time in seconds.values())} of them within a CPU minute.
+It misses {results.count("missed")}, and {results.count("not run")} were not run.
 
-[The list](../crates/bench/benches/released_bugs/bugs.toml) was committed before these runs. The three bugs that need a lost log were missed
-until `suite/lost-log` and `suite/lost-log-busy` were written for them; no other scenario or check was added. Only #1802 was
-known to be found. The adapter's snapshots, reads and membership changes were written after the list, and debugged on 0.9.24 to 0.9.26.
+[The list](../crates/bench/benches/released_bugs/bugs.toml) was committed before the runs. Four results are not blind: #1802 was known to be
+found, and `suite/lost-log` and `suite/lost-log-busy` were written for the three bugs that need a lost log. The openraft adapter's
+snapshots, reads and membership changes were debugged on 0.9.24 to 0.9.26.
 
 Each release gets `whitewater test --no-shrink`, with the default profile, on an optimised build with the library's debug
 assertions. A bug is *found* if its failure occurs in that release and never in the next. The *whole test* goes on after a failure.
@@ -59,5 +59,6 @@ belongs to which bug is model-labelled, as are the remarks. `make released-bugs`
 |---|---|---|--:|--:|--:|---|
 {"".join(row(bug, trials, seconds.get(bug)) for bug in bugs)}
 The adapters use APIs that are missing before noraft 0.7, raft-rs 0.7, raft-io 0.10, omnipaxos 0.2.3, raftbare 0.2, raftlog 0.5 and
-raft-consensus 0.3, so earlier fixes are not listed. The later releases of the last two fix nothing in Raft.
+raft-consensus 0.3, so earlier fixes are not listed. The later releases of the last two fix nothing in Raft. For hashicorp/raft, the list
+begins at 1.3.1. The adapter for etcd's raft builds only with 3.7.0, which has no later fix; see its [mutants](etcd-mutants.md) instead.
 """
