@@ -9,9 +9,8 @@ pub use crate::record::node_log::StagedValue;
 pub use crate::record::periods::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages, Periods};
 pub use crate::record::uncaught_errors::UncaughtErrors;
 pub use crate::recovery::allowances::DESIGN_REASONS;
-pub use crate::recovery::stall_text::{
-    capacity_heading, is_stalled_request, keeps_useless_leader, names_probe,
-};
+pub use crate::recovery::stall::UselessLeader;
+pub use crate::recovery::stall_text::{capacity_heading, is_stalled_request, names_probe};
 pub use crate::run::details::RunDetails;
 pub use crate::run::window::TraceWindow;
 pub use crate::sightings::{SeenMessage, Sighting};

@@ -13,8 +13,8 @@ use crate::recovery::allowances::{
 };
 use crate::recovery::skip_reasons::nodes_ignoring_candidates;
 use crate::recovery::stage::RecoveryStage;
-use crate::recovery::stall::Stall;
-use crate::recovery::stall_text::{IGNORED_VOTES, UNACKNOWLEDGED_WINNER, is_same_stall};
+use crate::recovery::stall::{Stall, UselessLeader};
+use crate::recovery::stall_text::is_same_stall;
 use crate::verdict::RecoveryOutcome;
 use crate::view::ClusterView;
 use crate::view::delivery_times::MessageClass;
@@ -53,6 +53,7 @@ impl RecoveryReport {
 pub(crate) struct StallReport {
     pub finding: Finding,
     pub causes: Vec<String>,
+    pub useless_leader: Option<UselessLeader>,
     /// How project files of earlier releases list this stall, without the scenario's name.
     pub legacy_symptoms: Vec<&'static str>,
 }
@@ -70,6 +71,7 @@ impl Recovery {
             stall: (outcome == RecoveryOutcome::Stalled).then(|| StallReport {
                 finding: self.liveness_violation(view),
                 causes: self.stall_causes(view),
+                useless_leader: self.useless_leader(view).filter(|_| self.probes.failure.is_none()),
                 legacy_symptoms: self.legacy_stall_symptoms(view),
             }),
             skip_reason: self.excuse.clone().filter(|_| outcome == RecoveryOutcome::Impossible),
@@ -146,14 +148,28 @@ impl Recovery {
         }
     }
 
+    fn useless_leader(&self, view: &ClusterView<'_>) -> Option<UselessLeader> {
+        let counters = &view.environment.counters;
+        if counters.last_election_at > self.diagnosis_window_start(view) {
+            let (winner, _) = counters.winning_streak.filter(|(_, wins)| *wins >= 2)?;
+            let can_commit = view.can_commit_with(winner, view.healthy_nodes());
+            return (!can_commit).then_some(UselessLeader::KeepsWinning(winner));
+        }
+        let leader = view.leader()?;
+        if view.can_commit_with(leader, view.healthy_nodes() | leader.bit()) {
+            return None;
+        }
+        Some(match nodes_ignoring_candidates(view, leader, self.stage_start.time) {
+            0 => UselessLeader::Isolated(leader),
+            nodes => UselessLeader::Protected(leader, nodes),
+        })
+    }
+
     /// Describes what the stalled cluster failed to do: elect a leader, commit, or catch up.
     pub(crate) fn describe_stall(&self, view: &ClusterView<'_>) -> String {
         let (stage, elected_at) = (self.stage, view.environment.counters.last_election_at);
-        if let Some((winner, 2..)) = view.environment.counters.winning_streak
-            && elected_at > self.diagnosis_window_start(view)
-            && !view.can_commit_with(winner, view.healthy_nodes())
-        {
-            return format!("{winner} {UNACKNOWLEDGED_WINNER}");
+        if let Some(leader) = self.useless_leader(view) {
+            return describe_useless_leader(leader);
         }
         let Some(leader) = view.leader() else {
             let client_load_text =
@@ -162,17 +178,6 @@ impl Recovery {
             let symptom = if was_elected { "no elected leader lasts" } else { "there is no leader" };
             return format!("{symptom}{client_load_text}");
         };
-        if elected_at <= self.diagnosis_window_start(view)
-            && !view.can_commit_with(leader, view.healthy_nodes() | leader.bit())
-        {
-            return match nodes_ignoring_candidates(view, leader, self.stage_start.time) {
-                0 => format!("leader {leader} is not connected to a quorum, but stays leader"),
-                nodes => format!(
-                    "leader {leader} is not connected to a quorum, and {IGNORED_VOTES} {}",
-                    format_node_set(nodes)
-                ),
-            };
-        }
         let lag_text = match self.lagging_nodes(view, leader) {
             0 => "the nodes are never all idle at the same time".to_owned(),
             lagging_nodes => format!("{} did not catch up", format_node_set(lagging_nodes)),
@@ -295,6 +300,21 @@ impl Recovery {
             Some(_) if !self.has_met_commit_requirement(view) => vec![REQUESTS_SYMPTOM],
             Some(leader) if self.lagging_nodes(view, leader) != 0 => vec![CATCH_UP_SYMPTOM],
             Some(_) => vec!["nodes are never idle"],
+        }
+    }
+}
+
+fn describe_useless_leader(leader: UselessLeader) -> String {
+    match leader {
+        UselessLeader::KeepsWinning(node) => {
+            format!("{node} gets no acknowledgements from a quorum, but keeps winning the elections")
+        }
+        UselessLeader::Protected(node, voters) => format!(
+            "leader {node} is not connected to a quorum, and vote requests are ignored by {}",
+            format_node_set(voters)
+        ),
+        UselessLeader::Isolated(node) => {
+            format!("leader {node} is not connected to a quorum, but stays leader")
         }
     }
 }

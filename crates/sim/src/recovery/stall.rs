@@ -1,5 +1,7 @@
 //! The kinds of liveness violation, which are reported under the `progress` property.
 
+use whitewater_check::types::NodeId;
+
 /// The kind of a liveness violation, named after what the stalled cluster failed to do.
 ///
 /// For every kind except `Recovery`, [`Finding::at`](whitewater_check::finding::Finding::at) gives
@@ -55,4 +57,15 @@ impl Stall {
             Self::CatchUp => "follower did not catch up under load",
         }
     }
+}
+
+/// A leader that cannot commit, and that a stalled cluster has not replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UselessLeader {
+    /// It gets no acknowledgements from a quorum, but wins the elections again.
+    KeepsWinning(NodeId),
+    /// It is not connected to a quorum, and the nodes in this bitmask ignore vote requests.
+    Protected(NodeId, u64),
+    /// It is not connected to a quorum, and no node challenges it successfully.
+    Isolated(NodeId),
 }

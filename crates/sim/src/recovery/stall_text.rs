@@ -22,11 +22,6 @@ const PROBE_STALLS: [Stall; 8] = [
     Stall::StarvedRead,
 ];
 
-pub(super) const UNACKNOWLEDGED_WINNER: &str =
-    "gets no acknowledgements from a quorum, but keeps winning the elections";
-
-pub(super) const IGNORED_VOTES: &str = "vote requests are ignored by";
-
 pub(super) const FAILED_FILTER_CONTROL: &str = "no standing message filter or `drift` excuses that";
 
 pub(super) const FAILED_TIMING_CONTROL: &str = "bad timing does not excuse that";
@@ -41,12 +36,6 @@ pub(super) fn is_same_stall(saved: &Finding, found: &Finding) -> bool {
         |text: &str| [FAILED_FILTER_CONTROL, FAILED_TIMING_CONTROL].map(|words| text.contains(words));
     let is_same_stage = saved.at.step == found.at.step && controls(&saved_fact.text) == controls(&fact.text);
     is_same_stage || without_numbers(&saved_fact.text) == without_numbers(&fact.text)
-}
-
-/// Returns true if `text` describes a stall in which a leader that cannot commit is kept, or is elected again.
-#[must_use]
-pub fn keeps_useless_leader(text: &str) -> bool {
-    text.contains(UNACKNOWLEDGED_WINNER) || text.contains(IGNORED_VOTES)
 }
 
 /// The heading of a failed capacity check, if `text` describes one.

@@ -4,6 +4,7 @@ use crate::record::admin_requests::AdminCounts;
 use crate::record::periods::Periods;
 use crate::record::trace::Record;
 use crate::record::uncaught_errors::UncaughtErrors;
+use crate::recovery::stall::UselessLeader;
 use whitewater_check::exemptions::Cause;
 use whitewater_check::internal::departures::Departures;
 use whitewater_check::internal::exercised::ExercisedChecks;
@@ -33,4 +34,6 @@ pub struct RunDetails {
     pub first_miss: Option<Nanos>,
     /// Why the first excused stage of the recovery check could not pass, even if a later stage has stalled.
     pub excuse: Option<String>,
+    /// The leader that has stalled the cluster, if any.
+    pub useless_leader: Option<UselessLeader>,
 }

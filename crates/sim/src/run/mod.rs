@@ -534,6 +534,7 @@ impl<S: System> Simulation<S> {
             overridden_options,
             first_miss: world.expectation_watcher.first_miss(),
             excuse,
+            useless_leader: recovery.stall.and_then(|stall| stall.useless_leader),
         };
         self.reusable_buffers = Some((world.environment, world.payloads));
         Ok(verdict)

@@ -8,7 +8,7 @@ use whitewater_check::property::Property;
 use whitewater_scenario::draws::Chance;
 use whitewater_scenario::internal::restart_options_mut;
 use whitewater_scenario::plan::{Action, Interference};
-use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, keeps_useless_leader};
+use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, UselessLeader};
 use whitewater_sim::trace::RecordKind;
 
 pub(crate) fn check(run: &Run) -> Result<(), Finding> {
@@ -33,7 +33,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         let kind = format!("{} ({})", failure.property.name(), cause.map_or("", |cause| cause.text()));
         require!(
             is_outside_fault_model(run, failure.property)
-                || is_true_stall(run, &kind, &failure.facts[0].text)
+                || failure.property == Property::Progress && is_true_stall(run, &kind)
                 || is_known_bug(run, &kind),
             kind,
             "{}",
@@ -86,18 +86,20 @@ fn is_known_bug(run: &Run, kind: &str) -> bool {
 }
 
 /// The stalls that an option causes, and that plain Raft would not have.
-fn is_true_stall(run: &Run, kind: &str, text: &str) -> bool {
+fn is_true_stall(run: &Run, kind: &str) -> bool {
+    let useless_leader = run.details.useless_leader;
     let has_option = |option| run.plan.system.options.keys().any(|name| name.ends_with(option));
     let has_standing_drift =
         run.plan.timeline.iter().any(|entry| entry.standing && matches!(entry.act, Action::Drift(..)));
     // A leader of an old term that no message reaches gives the same stall another name. So does a candidate that could win
     // only with the vote of a node that is cut off.
     let is_winner_idle = kind.contains("no node that could win requests votes")
-        || text.contains("is not connected to a quorum, but stays leader")
+        || matches!(useless_leader, Some(UselessLeader::Isolated(_)))
         || kind == "progress (no leader; votes are refused)" && is_follower_ahead_of_all_candidates(run);
     // Consul prefers its last leader, even one that gets no acknowledgements. etcd restarts its timer in each new term, so
     // a candidate with a faster clock keeps it from timing out. A small log cannot hold the writes during one transfer.
-    has_option("sticky_leader") && keeps_useless_leader(text)
+    has_option("sticky_leader")
+        && matches!(useless_leader, Some(UselessLeader::KeepsWinning(_) | UselessLeader::Protected(..)))
         || has_option("tick_timer") && has_standing_drift && is_winner_idle
         || has_option("max_log_bytes") && kind.contains("log is compacted during each snapshot")
 }
