@@ -130,6 +130,21 @@ def explain(folder: str, bug_name: str, omitted: str, seed: int) -> list[dict[st
     return list(json.loads(output)["why"])
 
 
+def find_faults_in_trace(folder: str, omitted: str) -> list[str]:
+    name = omitted.split(".")[1]
+    events = [json.loads(event) for event in run(folder, "", omitted, "export", "ndjson", "case.json", "--seed=1").splitlines()]
+    faults = []
+    if any(event.get("message") == "append_entries" and name in event for event in events):
+        faults.append(f"the events have `{name}`")
+    if f"{name} of append_entries" not in events[0]["not_observed"]:
+        faults.append(f"the header does not name `{name}`")
+    for style in ("short", "full") if name == "entries" else ():
+        trace = run(folder, "", omitted, "run", "case.json", "--seed=1", f"--trace={style}")
+        if re.search(r"heartbeat after|\d heartbeats? from", trace) or not re.search(r"<- n\d +AppendEntries term", trace):
+            faults.append(f"the {style} trace takes entries for heartbeats")
+    return faults
+
+
 def find_faults(folder: str, bug_name: str, omitted: str, seed: int, full: list[dict[str, Any]]) -> list[str]:
     lines = explain(folder, bug_name, omitted, seed)
     events = [json.loads(event) for event in run(folder, bug_name, omitted, "export", "ndjson", "case.json", f"--seed={seed}").splitlines()]
@@ -166,6 +181,8 @@ def main() -> None:
             full = explain(folder, bug_name, "", seed)
             for omitted in [FIELDS[number % 3], FIELDS[3 + number % 7]] if os.environ.get("BRIEF") else FIELDS:
                 faults += find_faults(folder, bug_name, omitted, seed, full)
+        for omitted in FIELDS[:2]:
+            faults += find_faults_in_trace(folder, omitted)
         for omitted in FIELDS[:3]:
             kind, name = omitted.split(".")
             if f"explanations need `{name}` in `{kind}`" not in run(folder, "", omitted, "check"):

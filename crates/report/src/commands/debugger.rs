@@ -5,6 +5,7 @@ use crate::sections::explanation;
 use crate::sections::headline::violation_heading;
 use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::{Style, StyledText};
+use crate::timeline::append_fields::AppendFields;
 use crate::timeline::trace::columns::ShortTraceTable;
 use crate::timeline::trace::{
     RecordDescriber, describe_message, format_trace_line, log_lines_after, trace_line_at,
@@ -459,6 +460,7 @@ fn describe_disk_state(state: DiskState) -> &'static str {
 fn format_in_flight_messages(debugger: &Debugger, in_flight: &[InFlightMessage]) -> StyledText {
     let now = debugger.current_stop().time;
     let trace = &debugger.stop_table().verdict.trace;
+    let fields = AppendFields::detect(trace);
     let message_line = |message: &InFlightMessage| {
         let InFlightMessage { number: message_id, place: record_index, flight: transit } = message;
         let send_record: &Record = &trace[*record_index];
@@ -472,7 +474,7 @@ fn format_in_flight_messages(debugger: &Debugger, in_flight: &[InFlightMessage])
             "{:<3} -> {:<3} {}",
             transit.from.to_string(),
             transit.to.to_string(),
-            describe_message(send_record)
+            describe_message(send_record, fields)
         ));
         let timing = format!(
             "   sent at {} in step {}, {arrival_text}{duplicate_suffix}",

@@ -19,7 +19,8 @@
 //! all process and thread IDs are distinct.
 
 use crate::html::RunView;
-use crate::timeline::describe::describe_event;
+use crate::timeline::append_fields::AppendFields;
+use crate::timeline::describe::describe_event_with;
 use crate::timeline::messages::{Delivery, message_trips};
 use crate::timeline::trace::RecordDescriber;
 use serde_json::{Value, json};
@@ -210,6 +211,7 @@ fn is_step_effect(kind: RecordKind) -> bool {
 }
 
 fn add_step_events(recording: &Recording, spans: &BTreeMap<u32, StepSpan>, events: &mut Vec<String>) {
+    let fields = AppendFields::detect(recording.trace().records());
     for (step, StepSpan { record_index, start, end }) in spans {
         let record = &recording.trace().records()[*record_index];
         let args = json!({ "step": step, "cause": record.cause, "term": record.term });
@@ -219,7 +221,7 @@ fn add_step_events(recording: &Recording, spans: &BTreeMap<u32, StepSpan>, event
             record.node,
             STEP_TID_OFFSET,
             *start,
-            &describe_event(record),
+            &describe_event_with(record, fields),
             &extra_fields,
         ));
     }

@@ -3,6 +3,7 @@
 
 use crate::export::outline::DiagramContent;
 use crate::html::RunView;
+use crate::timeline::append_fields::AppendFields;
 use crate::timeline::messages::{Delivery, MessageTrip};
 use crate::timeline::slice::log_overwrites;
 use crate::timeline::trace::describe_message;
@@ -65,7 +66,8 @@ fn message_arrow(run: &RunView<'_>, trip: &MessageTrip) -> String {
         (false, false) => "-x",
         (true, false) => "--x",
     };
-    format!("{}{arrow}{}: {}", record.node, record.peer, escape_mermaid(&describe_message(record)))
+    let text = describe_message(record, AppendFields::detect(run.film.trace().records()));
+    format!("{}{arrow}{}: {}", record.node, record.peer, escape_mermaid(&text))
 }
 
 /// Escapes all characters that have a meaning in Mermaid.

@@ -5,6 +5,7 @@
 //! `page/run/model.js` fills the numbers back into the templates.
 
 use crate::html::columns::{Column, ColumnEncoding, EncodedColumns};
+use crate::timeline::append_fields::AppendFields;
 use crate::timeline::event_fields;
 use crate::timeline::trace::{RecordDescriber, is_cluster_wide};
 use serde::Serialize;
@@ -139,9 +140,10 @@ impl<'a> RecordEncoder<'a> {
     }
 
     fn encode(&mut self, index: usize, record: &Record, is_routine: bool) -> EncodedRecord {
+        let known = self.describer.fields;
         // Pass an empty network partition state: only the event's numeric fields are used here, and
         // they do not depend on which links are cut.
-        let (kind_name, details) = event_fields::event_name_and_fields(record, &LinkState::default());
+        let (kind_name, details) = event_fields::event_name_and_fields(record, &LinkState::default(), known);
         let (mut field_names, mut values) = (Vec::new(), [0; VALUE_COLUMNS.len()]);
         for (value, (name, field_value)) in values.iter_mut().zip(details.numeric_fields()) {
             field_names.push(name);
@@ -156,7 +158,7 @@ impl<'a> RecordEncoder<'a> {
             kind: event_symbol_index(event),
             peer,
             folded: is_routine,
-            message: event.message().map(arrow_label),
+            message: event.message().map(|message| arrow_label(message, known)),
             text: template_parts(&self.describer.describe(index), &values[..field_names.len()]),
             fields: field_names,
         };
@@ -165,7 +167,7 @@ impl<'a> RecordEncoder<'a> {
 }
 
 /// Returns a request's type, or a reply's result.
-fn arrow_label(message: TracedMessage) -> &'static str {
+fn arrow_label(message: TracedMessage, known: AppendFields) -> &'static str {
     #[expect(clippy::wildcard_enum_match_arm, reason = "any other message is labelled with its type")]
     match message.payload {
         Payload::RequestVoteReply { granted: Some(true) } => "vote",
@@ -173,7 +175,7 @@ fn arrow_label(message: TracedMessage) -> &'static str {
         Payload::AppendEntriesReply { success: Some(true), .. } => "ok",
         Payload::AppendEntriesReply { success: Some(false), .. } => "rejected",
         Payload::RequestVoteReply { .. } | Payload::AppendEntriesReply { .. } => "reply",
-        payload if payload.is_heartbeat() => "heartbeat",
+        Payload::AppendEntries { entries, .. } if known.count(entries) == Some(0) => "heartbeat",
         _ => message.kind.name(),
     }
 }
@@ -245,12 +247,13 @@ fn template_parts(text: &str, values: &[u64]) -> Vec<TemplatePart> {
 /// Returns, for each record, whether the record is routine: an interval timer, a heartbeat, or an
 /// AppendEntries reply identical to the previous reply between the same nodes.
 fn routine_flags(records: &[Record]) -> impl Iterator<Item = bool> {
+    let known = AppendFields::detect(records);
     let mut last_replies = BTreeMap::new();
     records.iter().map(move |record| match record.event().message() {
         Some(reply) if reply.kind == Kind::AppendEntriesReply => {
             last_replies.insert((is_sent(record), record.node, reply.peer), reply) == Some(reply)
         }
-        Some(message) => message.payload.is_heartbeat(),
+        Some(_) => known.is_heartbeat(record),
         None => record.what == RecordKind::Interval,
     })
 }
@@ -339,7 +342,11 @@ mod tests {
     fn text_templates_round_trip_for_every_trace_record_kind() {
         let records = records_of_every_kind();
         for (record, text) in records.iter().zip(describe_all_records(&records, &[])) {
-            let (_, details) = event_fields::event_name_and_fields(record, &LinkState::default());
+            let (_, details) = event_fields::event_name_and_fields(
+                record,
+                &LinkState::default(),
+                AppendFields::detect(&records),
+            );
             let values: Vec<u64> = details.numeric_fields().map(|(_, value)| value).collect();
             assert!(values.len() <= VALUE_COLUMNS.len(), "{record:?}");
             let filled_parts = template_parts(&text, &values).into_iter().map(|part| match part {

@@ -1,5 +1,6 @@
 //! Describes a trace event in words, for the text trace, the export formats and the HTML run viewer.
 
+use crate::timeline::append_fields::AppendFields;
 use whitewater_campaign::internal::role_name;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_scenario::plan::Direction;
@@ -12,9 +13,10 @@ use whitewater_sim::trace::{DiskState, PartitionShape, Record};
 /// `link_state_after` returns the state of the network links after the event.
 pub(crate) fn describe_with_partitions(
     record: &Record,
+    fields: AppendFields,
     link_state_after: impl FnOnce() -> LinkState,
 ) -> String {
-    let text = describe_event(record);
+    let text = describe_event_with(record, fields);
     let Some(remaining_partitions @ 1..) = record.event().remaining_partitions() else { return text };
     let partitions: Vec<String> =
         link_state_after().partitions().map(|(_, partition)| describe_partition(partition)).collect();
@@ -27,10 +29,18 @@ pub(crate) fn describe_with_partitions(
     }
 }
 
-/// Describes an event, without its time and node.
+/// Describes an event, without its time and node. One record cannot show that a message is a heartbeat.
+pub(crate) fn describe_event(record: &Record) -> String {
+    describe_event_with(record, AppendFields::default())
+}
+
+/// Like [`describe_event`], for a record of a trace with these `fields`.
 #[expect(clippy::too_many_lines, reason = "a table with one arm for each event")]
 #[expect(clippy::wildcard_enum_match_arm, reason = "`describe_fault` has the other events")]
-pub(crate) fn describe_event(record: &Record) -> String {
+pub(crate) fn describe_event_with(record: &Record, fields: AppendFields) -> String {
+    let describe_message_event = |arrow: &str, message: TracedMessage, suffix: &str| {
+        format!("{arrow} {}  {}{suffix}", message.peer, message_text(message, fields))
+    };
     // Every node boots at time 0, so a later `Started` event is a restart.
     let start_verb = if record.time == 0 { "starts" } else { "restarts" };
     match record.event() {
@@ -53,7 +63,7 @@ pub(crate) fn describe_event(record: &Record) -> String {
         TraceEvent::Lost { message } => describe_message_event("->", message, "  (lost)"),
         TraceEvent::Cut { message } => describe_message_event("->", message, "  (lost: partitioned)"),
         TraceEvent::Severed { message } => {
-            describe_message_event("<-", message, "  (lost: partitioned in flight)")
+            describe_message_event("<-", message, "  (lost in flight: link cut or reset)")
         }
         TraceEvent::Dropped { message } => {
             describe_message_event("->", message, "  (dropped by the scenario)")
@@ -94,7 +104,8 @@ pub(crate) fn describe_event(record: &Record) -> String {
             format!("commitIndex {old_commit_index} -> {commit_index}")
         }
         TraceEvent::Truncated { last_index, from: old_last_index } => {
-            format!("truncates its log (last index {old_last_index} -> {last_index})")
+            // The step may have appended other entries in their place.
+            format!("truncates its old log after index {last_index} (it ended at {old_last_index})")
         }
         TraceEvent::Crashed { survived: surviving_writes, lost: lost_writes }
             if surviving_writes + lost_writes == 0 =>
@@ -189,12 +200,8 @@ fn describe_write(term: u32, first_index: Option<u32>, entry_total: u32) -> Stri
     }
 }
 
-fn describe_message_event(direction_arrow: &str, message: TracedMessage, suffix: &str) -> String {
-    format!("{direction_arrow} {}  {}{suffix}", message.peer, message_text(message))
-}
-
 /// Describes a message: its kind, its term, and the parts of its payload that the trace recorded.
-pub(crate) fn message_text(message: TracedMessage) -> String {
+pub(crate) fn message_text(message: TracedMessage, fields: AppendFields) -> String {
     let TracedMessage { kind, term, payload, .. } = message;
     // Term 0 means that this system-specific message has no term, so print only the message's name.
     if let (Kind::Named(name), 0) = (kind, term) {
@@ -213,7 +220,8 @@ pub(crate) fn message_text(message: TracedMessage) -> String {
         Payload::InstallSnapshot { last_index: 0, piece: chunk_number } => format!(", chunk {chunk_number}"),
         Payload::AppendEntries { prev_log_index: 0, entries } => format!(", {}", format_entry_count(entries)),
         Payload::AppendEntries { prev_log_index, entries: 0 } => {
-            format!(", heartbeat after index {prev_log_index}")
+            let content = if fields.count(0).is_some() { "heartbeat " } else { "" };
+            format!(", {content}after index {prev_log_index}")
         }
         Payload::AppendEntries { prev_log_index, entries: entry_total } => {
             format!(", {} after index {prev_log_index}", format_entry_count(entry_total))

@@ -1,5 +1,6 @@
 //! Decodes a trace record into an event name and named fields for machine-readable output.
 
+use crate::timeline::append_fields::AppendFields;
 use serde::Serialize;
 use serde::ser::{SerializeMap, Serializer};
 use std::collections::BTreeSet;
@@ -105,7 +106,12 @@ impl Serialize for EventFields {
 
 /// Returns the name and fields of a record's event. `links` is the link state after the record.
 #[expect(clippy::too_many_lines, reason = "a table with one arm for each event")]
-pub(crate) fn event_name_and_fields(record: &Record, links: &LinkState) -> (&'static str, EventFields) {
+pub(crate) fn event_name_and_fields(
+    record: &Record,
+    links: &LinkState,
+    known: AppendFields,
+) -> (&'static str, EventFields) {
+    let message_fields = |message| message_fields(message, known);
     let fields = EventFields::default();
     match record.event() {
         TraceEvent::Started { term, last_index, snapshot_index: 0 } => {
@@ -235,7 +241,7 @@ pub(crate) fn event_name_and_fields(record: &Record, links: &LinkState) -> (&'st
 }
 
 /// Returns a message's peer, kind and term, and the parts of its payload that the trace recorded.
-fn message_fields(message: TracedMessage) -> EventFields {
+fn message_fields(message: TracedMessage, known: AppendFields) -> EventFields {
     let TracedMessage { kind, peer, term, payload, .. } = message;
     let base_fields =
         |name| EventFields::default().with_peer(peer).with_keyword("message", name).with_number("term", term);
@@ -246,8 +252,8 @@ fn message_fields(message: TracedMessage) -> EventFields {
         }
         Payload::RequestVoteReply { .. } => base_fields("request_vote_reply"),
         Payload::AppendEntries { prev_log_index, entries: entry_count } => base_fields("append_entries")
-            .with_number("prev_log_index", prev_log_index)
-            .with_number("entries", entry_count),
+            .with_optional_number("prev_log_index", known.prev_index(prev_log_index))
+            .with_optional_number("entries", known.count(entry_count)),
         Payload::AppendEntriesReply { success, match_index } => {
             let reply_fields = base_fields("append_entries_reply");
             match success {
@@ -319,6 +325,7 @@ mod tests {
         let (name, fields) = event_name_and_fields(
             &Record { time: 7, step: 1, cause: 0, term, a, b, node, peer, what: kind },
             &LinkState::default(),
+            AppendFields::detect(&[]),
         );
         format!("{name} {}", serde_json::to_string(&fields).unwrap())
     }
@@ -365,7 +372,8 @@ mod tests {
         let formats_doc = std::fs::read_to_string(path).unwrap();
         let mut terms = BTreeSet::new();
         for record in records_of_every_kind() {
-            let (name, fields) = event_name_and_fields(&record, &LinkState::default());
+            let (name, fields) =
+                event_name_and_fields(&record, &LinkState::default(), AppendFields::detect(&[]));
             terms.insert(name);
             for (field, value) in fields.0 {
                 terms.insert(field);

@@ -4,6 +4,7 @@
 use crate::encoding::big_numbers::{DecimalString, Digest};
 use crate::encoding::tagged::{TaggedLine, json_line};
 use crate::subject::Subject;
+use crate::timeline::append_fields::AppendFields;
 use crate::timeline::event_fields::{EventFields, event_name_and_fields};
 use crate::timeline::node_states::{StateFieldLookup, StateFields};
 use crate::timeline::trace::{describe_record_at, is_cluster_wide};
@@ -98,9 +99,11 @@ pub fn lines<'a>(subject: &Subject, verdict: &'a Verdict) -> impl Iterator<Item 
         rest: RunHeader::from_verdict(verdict),
     };
     let timeline = subject.timeline(verdict.seed);
+    let known = AppendFields::detect(&verdict.trace);
     let mut links = LinkState::default();
-    let events = (0..verdict.trace.len())
-        .map(move |record_index| json_line(&event_json(&verdict.trace, record_index, &timeline, &mut links)));
+    let events = (0..verdict.trace.len()).map(move |record_index| {
+        json_line(&event_json(&verdict.trace, record_index, &timeline, &mut links, known))
+    });
     std::iter::once(json_line(&header))
         .chain(events)
         .chain(std::iter::once_with(|| json_line(&VerdictJson::from_verdict(verdict))))
@@ -114,9 +117,10 @@ pub fn lines_with_state<'a>(
     recording: &'a Recording,
 ) -> impl Iterator<Item = String> + use<'a> {
     let state_index = StateFieldLookup::from_recording(recording);
+    let known = AppendFields::detect(recording.trace().records());
     let header_fields = StateTraceHeader {
         run: RunHeader::from_verdict(verdict),
-        not_observed: state_index.unreported_fields(),
+        not_observed: state_index.unreported_fields(known),
     };
     let header = json_line(&TaggedLine {
         format: JSON_FORMAT_NAME,
@@ -132,7 +136,7 @@ pub fn lines_with_state<'a>(
     let events = (0..records.len()).map(move |record_index| {
         let log_lines =
             recording.log().lines_after_record(record_index).map(|line| line.text.clone()).collect();
-        let mut event = event_json(records, record_index, &timeline, &mut links);
+        let mut event = event_json(records, record_index, &timeline, &mut links, known);
         let Record { time, what, .. } = records[record_index];
         // A cut of chosen links has no event of its own, so the next event reports it.
         if time >= next_change_at
@@ -155,10 +159,11 @@ fn event_json(
     record_index: usize,
     timeline: &[TimelineEntry],
     links: &mut LinkState,
+    known: AppendFields,
 ) -> EventJson {
     let record = &records[record_index];
     links.apply(record_index, record);
-    let (name, fields) = event_name_and_fields(record, links);
+    let (name, fields) = event_name_and_fields(record, links, known);
     // `cause_step` is the step that triggered the event. Omit it if there is none (0), or if it is the
     // event's own step.
     let cause_step = (record.cause != 0 && record.cause != record.step).then_some(record.cause);

@@ -1,6 +1,7 @@
 //! Renders the trace of one run as text and as JSON events.
 
 pub(crate) mod actions;
+pub(crate) mod append_fields;
 pub(crate) mod describe;
 pub(crate) mod event_fields;
 pub mod events;

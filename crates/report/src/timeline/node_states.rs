@@ -2,8 +2,8 @@
 //! state, the votes and log entries that a node writes, and the entries that messages carry. These
 //! fields let a program track the term, vote, log, commit index and role of every node.
 
+use crate::timeline::append_fields::AppendFields;
 use crate::timeline::trace::is_cluster_wide;
-use crate::timeline::trace::is_heartbeat;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use whitewater_campaign::internal::role_name;
@@ -222,14 +222,14 @@ impl<'a> StateFieldLookup<'a> {
     }
 
     /// Returns the names of the AppendEntries fields that the system under test does not report.
-    pub(crate) fn unreported_fields(&self) -> Vec<&'static str> {
+    pub(crate) fn unreported_fields(&self, fields: AppendFields) -> Vec<&'static str> {
         let records = self.recording.trace().records().iter().enumerate();
         let is_append =
             |(_, record): &(usize, &Record)| record.what == RecordKind::Received(Kind::AppendEntries);
         let mut appends = records
             .filter(is_append)
-            .map(|(index, record)| (self.recording.content(index), !is_heartbeat(record)));
-        let mut missing_fields = Vec::new();
+            .map(|(index, record)| (self.recording.content(index), !fields.is_heartbeat(record)));
+        let mut missing_fields = Vec::from_iter(fields.missing());
         if appends.clone().any(|(content, has_entries)| {
             has_entries && content.is_none_or(|content| content.carries.is_none())
         }) {

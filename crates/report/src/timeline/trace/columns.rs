@@ -11,11 +11,12 @@
 
 use crate::text::styled::{Style, StyledText};
 use crate::timeline::actions;
-use crate::timeline::describe::{describe_event, format_entry_count};
+use crate::timeline::append_fields::AppendFields;
+use crate::timeline::describe::{describe_event_with, format_entry_count};
 use crate::timeline::process_state::ProcessState;
 use crate::timeline::trace::{
     RecordDescriber, ShortTraceFilter, describe_applied_configuration, format_log_message, format_seconds,
-    is_cluster_wide, is_heartbeat,
+    is_cluster_wide,
 };
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -303,7 +304,9 @@ impl<'a> ShortTraceBuilder<'a> {
         let record = &self.records[index];
         let is_routine = !self.filter.is_shown(record) || self.is_covered_by_action_row(index);
         if is_routine && self.log.lines_after_record(index).next().is_none() {
-            if record.what == RecordKind::Received(Kind::AppendEntries) && is_heartbeat(record) {
+            if record.what == RecordKind::Received(Kind::AppendEntries)
+                && self.describer.fields.is_heartbeat(record)
+            {
                 self.finish_row();
                 *self.omitted_heartbeats.entry(record.peer).or_default() += 1;
             }
@@ -358,7 +361,7 @@ impl<'a> ShortTraceBuilder<'a> {
                 format!(
                     "{:<3} {}",
                     record.node.to_string(),
-                    describe_step(self.records, &record_indexes, self.log)
+                    describe_step(self.records, &record_indexes, self.log, self.describer.fields)
                 ),
             )
         };
@@ -399,7 +402,12 @@ impl<'a> ShortTraceBuilder<'a> {
 }
 
 /// Describes what happened to a node in one step.
-fn describe_step(records: &[Record], record_indexes: &[usize], log: &NodeLog) -> String {
+fn describe_step(
+    records: &[Record],
+    record_indexes: &[usize],
+    log: &NodeLog,
+    fields: AppendFields,
+) -> String {
     let mut parts: Vec<String> = Vec::new();
     let mut remaining = record_indexes;
     while let Some((&first_index, _)) = remaining.split_first() {
@@ -419,7 +427,7 @@ fn describe_step(records: &[Record], record_indexes: &[usize], log: &NodeLog) ->
                 format!("replies to {count} requests (last: {request})")
             }
             _ => describe_applied_configuration(&records[first_index], log)
-                .unwrap_or_else(|| describe_event(&records[first_index])),
+                .unwrap_or_else(|| describe_event_with(&records[first_index], fields)),
         });
         remaining = &remaining[count..];
     }

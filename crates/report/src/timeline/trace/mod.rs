@@ -9,6 +9,7 @@ pub mod columns;
 use crate::subject::Subject;
 use crate::text::styled::{Style, StyledText};
 use crate::timeline::actions;
+use crate::timeline::append_fields::AppendFields;
 use crate::timeline::describe::{describe_event, describe_with_partitions, message_text};
 use crate::timeline::trace::columns::ShortTraceTable;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +17,7 @@ use whitewater_check::observe::Kind;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::TimelineEntry;
 use whitewater_sim::admin_requests::AdminEvent;
-use whitewater_sim::decoded::{LinkState, Payload, TraceEvent, TracedMessage};
+use whitewater_sim::decoded::{LinkState, TraceEvent, TracedMessage};
 use whitewater_sim::trace::{LogLine, NodeLog, Record, RecordKind};
 use whitewater_sim::verdict::Verdict;
 
@@ -125,7 +126,8 @@ pub(crate) fn describe_record_at(records: &[Record], index: usize, timeline: &[T
             actions::target_node_mask(records, index, timeline),
         );
     }
-    describe_with_partitions(&records[index], || LinkState::after_records(&records[..=index]))
+    let fields = AppendFields::detect(records);
+    describe_with_partitions(&records[index], fields, || LinkState::after_records(&records[..=index]))
 }
 
 fn describe_applied_configuration(record: &Record, log: &NodeLog) -> Option<String> {
@@ -152,11 +154,13 @@ pub(crate) struct RecordDescriber<'a> {
     links: LinkState,
     applied_count: usize,
     log: Option<&'a NodeLog>,
+    pub(crate) fields: AppendFields,
 }
 
 impl<'a> RecordDescriber<'a> {
     pub(crate) fn new(records: &'a [Record], timeline: &'a [TimelineEntry]) -> Self {
-        Self { records, timeline, links: LinkState::default(), applied_count: 0, log: None }
+        let fields = AppendFields::detect(records);
+        Self { records, timeline, links: LinkState::default(), applied_count: 0, log: None, fields }
     }
 
     /// Also names the configuration in an applied entry.
@@ -174,7 +178,7 @@ impl<'a> RecordDescriber<'a> {
         if let Some(text) = self.log.and_then(|log| describe_applied_configuration(&records[index], log)) {
             return text;
         }
-        describe_with_partitions(&records[index], || {
+        describe_with_partitions(&records[index], self.fields, || {
             (applied_count..=index).for_each(|position| self.links.apply(position, &records[position]));
             self.applied_count = index + 1;
             self.links.clone()
@@ -221,6 +225,7 @@ pub(crate) struct ShortTraceFilter {
     last_append_replies: BTreeMap<(NodeId, NodeId), Option<TracedMessage>>,
     /// The steps in which a node rejected a client request.
     rejected_request_steps: BTreeSet<u32>,
+    fields: AppendFields,
 }
 
 impl ShortTraceFilter {
@@ -228,7 +233,11 @@ impl ShortTraceFilter {
     pub(crate) fn new(records: &[Record]) -> Self {
         let rejected_steps =
             records.iter().filter(|record| record.what == RecordKind::Refused).map(|record| record.step);
-        Self { last_append_replies: BTreeMap::new(), rejected_request_steps: rejected_steps.collect() }
+        Self {
+            last_append_replies: BTreeMap::new(),
+            rejected_request_steps: rejected_steps.collect(),
+            fields: AppendFields::detect(records),
+        }
     }
 
     /// Returns true if the short form shows this record. Must be called for every record, in order.
@@ -238,9 +247,9 @@ impl ShortTraceFilter {
                 let reply = record.event().message();
                 self.last_append_replies.insert((record.node, record.peer), reply) != Some(reply)
             }
-            RecordKind::Received(_) => !is_heartbeat(record),
+            RecordKind::Received(_) => !self.fields.is_heartbeat(record),
             RecordKind::Lost(Kind::AppendEntriesReply) => false,
-            RecordKind::Lost(_) => !is_heartbeat(record),
+            RecordKind::Lost(_) => !self.fields.is_heartbeat(record),
             RecordKind::Requested => !self.rejected_request_steps.contains(&record.step),
             RecordKind::Sent(_) => AdminEvent::from_record(record).is_some(),
             RecordKind::Interval
@@ -288,15 +297,10 @@ impl ShortTraceFilter {
     }
 }
 
-/// Returns true for an AppendEntries without entries.
-pub(crate) fn is_heartbeat(record: &Record) -> bool {
-    record.event().payload().is_some_and(Payload::is_heartbeat)
-}
-
 /// Describes the message in a send or receive record, without the sender and receiver. Empty if the
 /// record holds no message.
-pub(crate) fn describe_message(record: &Record) -> String {
-    record.event().message().map_or(String::new(), message_text)
+pub(crate) fn describe_message(record: &Record, fields: AppendFields) -> String {
+    record.event().message().map_or(String::new(), |message| message_text(message, fields))
 }
 
 #[cfg(test)]
