@@ -112,7 +112,8 @@ fn generated_code_is_not_preferred_to_the_users_own() {
         "type Packet struct {\n\tstate struct{}\n\tTerm, CommitIndex, Vote uint64\n\tEntries []*Item\n}
 func (p *Packet) GetTerm() uint64 {}\n";
     for folder in ["wire", "raft"] {
-        let (path, text) = (format!("{folder}/wire.pb.go"), format!("{header}package {folder}\n{packet}"));
+        let path = format!("{folder}/wire.pb.go");
+        let text = format!("{header}package {folder}\n{packet}");
         let output =
             repository("protobuf", &[(&path, &text), ("raft/raft.go", NET_RPC)]).run(&["new", "."], 0);
         assert_contains(&output, "found the net/rpc Raft `Node`");

@@ -90,7 +90,8 @@ impl<'a> Field<'a> {
     }
 
     fn value(&self) -> Value {
-        let (mut code, mut guards) = (format!("rf.{}", self.path), self.guards());
+        let mut code = format!("rf.{}", self.path);
+        let mut guards = self.guards();
         let is_pointer = self.type_name.starts_with('*');
         if is_pointer {
             guards.push(format!("{code} != nil"));
