@@ -88,7 +88,7 @@ pub(crate) struct ScenarioFile {
     pub(crate) seeds: SeedMode,
     /// How long to inject faults and run clients, in virtual time. The cluster must then recover.
     pub(crate) run_for: MaybeRandom<DurationSpec>,
-    /// The deadline for each stage of recovery. Default: 20 times the max election timeout, plus time to
+    /// The deadline for each stage of recovery. Default: at least 20 times the max election timeout, plus time to
     /// clear the backlog.
     pub(crate) settle_within: Option<MaybeRandom<DurationSpec>>,
     /// Whether to check that the cluster recovers. If false, the run ends at `run_for`.
