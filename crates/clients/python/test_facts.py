@@ -223,6 +223,14 @@ class AnswersReplacedEntry(Raft):
             self.pending = None
 
 
+class OverwritesOnlyInMemory(Raft):
+    def replace_from(self, index: int, entries: list[Entry]) -> None:
+        if index + len(entries) - 1 == self.last_index():
+            self.log[index - self.snapshot.last_index :] = entries
+        else:
+            super().replace_from(index, entries)
+
+
 def at(millis: int, action: str, lasts: int = 0, **fields: object) -> dict[str, object]:
     return {"at": f"{millis}ms", "do": {action: fields}, **({"for": f"{lasts}ms"} if lasts else {})}
 
@@ -326,6 +334,11 @@ CASES: dict[type[Raft], tuple[list[dict[str, object]], str, str]] = {
         [at(20, "isolate", 60, node="n1"), write(30), at(40, "timeout", node="n2")],
         "at index 2, where its log has entry 2 (term 2, no-op) breaks",
         "before entry",
+    ),
+    OverwritesOnlyInMemory: (
+        [at(20, "isolate", 22, node="n1"), write(30), at(40, "timeout", node="n2"), at(150, "timeout", node="n1")],
+        "entry 2 (term 2), which n1 has acked but not written",
+        "misled",
     ),
     SendsNegativeTerm: ([], "sent a wrong last log entry", "breaks"),
 }

@@ -136,8 +136,10 @@ impl Explainer<'_> {
             && !self.is_old_term_commit_safe(node, time_point, pos);
         let entry_text = format_entry(index, entry);
         let members = self.config_for_commit(node, index, time_point, replica_mask);
-        let has_ack_without_entry =
-            acks_through_index.iter().any(|ack| self.acked_without_entry(*ack, index, entry));
+        let has_ack_without_entry = acks_through_index.iter().any(|ack| {
+            self.acked_without_entry(*ack, index, entry)
+                || self.lacks_entry(ack.peer, index, entry, time_point)
+        });
         let tally_label = if has_ack_without_entry { "acks" } else { "replicas" };
         let tally_text = self.describe_quorum_tally(
             QuorumKind::Commit,
@@ -171,8 +173,12 @@ impl Explainer<'_> {
             );
             self.blame_record(pos, "§5.4.2", text);
         } else {
-            let text =
-                (LineTopic::Commit, format!("{node} commits entry {index} in term {term} {tally_text}"));
+            // Alone, an entry of an earlier term would seem to break §5.4.2.
+            let entries = match commit_entry.filter(|later| later.term == term && entry.term != term) {
+                Some(_) => format!("entries up to {commit_index}, including {entry_text},"),
+                None => format!("entry {index}"),
+            };
+            let text = (LineTopic::Commit, format!("{node} commits {entries} in term {term} {tally_text}"));
             self.add_line(Priority::COMMIT_WITH_KNOWN_ACKS, pos, "§5.3", text);
         }
         let leader_log = self.recording.history(node).memory.entries_at(time_point);
@@ -200,11 +206,14 @@ impl Explainer<'_> {
     /// Returns true if the follower that sent `ack` did not hold `entry` at `index` at the time of
     /// sending.
     fn acked_without_entry(&self, ack: Ack, index: Index, entry: Entry) -> bool {
-        self.sender_and_send_time_point(ack.arrival_pos).is_some_and(|(peer, time_point)| {
-            self.recording.state(peer, time_point).up
-                && self.recording.entry(peer, index, time_point) != Some(entry)
-                && !self.is_entry_unrecorded(peer, index, time_point)
-        })
+        self.sender_and_send_time_point(ack.arrival_pos)
+            .is_some_and(|(peer, time_point)| self.lacks_entry(peer, index, entry, time_point))
+    }
+
+    fn lacks_entry(&self, node: NodeId, index: Index, entry: Entry, time_point: Moment) -> bool {
+        self.recording.state(node, time_point).up
+            && self.recording.entry(node, index, time_point) != Some(entry)
+            && !self.is_entry_unrecorded(node, index, time_point)
     }
 
     /// Adds an explanation line for the leader's latest received ack that stops short of `index`, if

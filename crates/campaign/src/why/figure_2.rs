@@ -95,7 +95,10 @@ impl Explainer<'_> {
                 Evidence { at, says: Statement::VotedWithLog { candidate, term, index } },
             ] => {
                 let candidate_log = format_log_end((candidate_index, candidate_term));
-                self.show_step(stood_at, |node, _| format!("{node} requests votes; its log {candidate_log}"));
+                // A program's log is known from its writes.
+                let log =
+                    if self.recording.is_of_program { "the log that it has written" } else { "its log" };
+                self.show_step(stood_at, |node, _| format!("{node} requests votes; {log} {candidate_log}"));
                 self.blame_outdated_vote(at, candidate, &format_log_end((index, term)));
             }
             [

@@ -43,9 +43,17 @@ pub(super) fn forced_timeouts(recording: &Recording, lines: &[RankedLine]) -> Op
         .faults
         .iter()
         .filter(|fault| fault.effect == FaultEffect::Timeout && fault.start <= until);
-    let count: usize = forced.map(|fault| fault.nodes.count_ones() as usize).sum();
-    if count > items.len() {
-        items.push(format!("{} more", count - items.len()));
+    let first_pos = *positions.first()?;
+    let (mut earlier, mut others) = (0, 0);
+    for fault in forced {
+        let count = if fault.start < trace.records()[first_pos].time { &mut earlier } else { &mut others };
+        *count += fault.nodes.count_ones() as usize;
+    }
+    if others > items.len() {
+        items.push(format!("{} more", others - items.len()));
+    }
+    if earlier > 0 {
+        items.push(format!("{earlier} earlier"));
     }
     let noun = if items.len() == 1 { "timeout" } else { "timeouts" };
     let list = join_list(items);
@@ -53,7 +61,7 @@ pub(super) fn forced_timeouts(recording: &Recording, lines: &[RankedLine]) -> Op
     if recording.heartbeat > recording.election_timeout_max {
         text += &format!("; heartbeats are {} apart", format_millis(recording.heartbeat));
     }
-    Some((*positions.first()?, text))
+    Some((first_pos, text))
 }
 
 /// Returns the last choice that a kit has made on the node of the step `blamed`, and its trace position. A kit logs such

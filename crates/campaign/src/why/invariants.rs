@@ -139,6 +139,10 @@ impl Explainer<'_> {
             }
             (_, Statement::UnacknowledgedMatch { peer, term, index }) => {
                 self.queue_explanation(ExplainTask::Election(node, term));
+                let before = self.recording.step_end(at.step, node).saturating_sub(1);
+                // A new leader's value is left from an earlier term, and not from the vote.
+                let is_new = self.recording.state(node, before).role != Role::Leader;
+                let trigger_text = if is_new { " from the start of its term" } else { &trigger_text };
                 format!(
                     "{node} has matchIndex {index} for {peer}{trigger_text}, although {peer} has not acked that index in term {term}"
                 )

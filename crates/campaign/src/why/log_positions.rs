@@ -3,11 +3,12 @@
 //! A vote request states the candidate's last entry, and AppendEntries states the entry before its own. A response
 //! that contradicts the two logs is the receiver's fault only if that statement was true.
 
-use crate::recording::indexed_trace::is_receipt_of;
+use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, is_send_of};
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::facts::{Sentence, say};
 use crate::why::format::{format_log_end, message_name};
 use crate::why::priority::Priority;
+use whitewater_sim::trace::RecordKind;
 
 impl Explainer<'_> {
     /// Explains a response that is wrong for the sender's real log, in the step that began at `request_pos`.
@@ -35,6 +36,12 @@ impl Explainer<'_> {
         } else if is_log_empty && !is_receipt_of(request, "AppendEntries") {
             // No reported position is behind an empty log. An unreported one can be: a program may send -1.
             self.blame_record(request_pos, paper_section, (topic, text));
+        } else if let Some(entry) = self.stated_unwritten_entry(request_pos) {
+            let text = format!(
+                "{decision}; the request names {entry}, which {} has acked but not written",
+                request.peer
+            );
+            self.add_line(Priority::VIOLATION_SYMPTOM, request_pos, paper_section, (topic, text));
         } else if let Some((send_pos, paper_section, misstatement)) = self.find_misstatement(request_pos) {
             self.blame_record(send_pos, paper_section, misstatement);
             let text = format!("{decision}, misled by the wrong log position");
@@ -42,6 +49,26 @@ impl Explainer<'_> {
         } else {
             self.blame_record(request_pos, paper_section, (topic, text));
         }
+    }
+
+    /// A program's log is known from its writes, so its request may truly state an entry that is only in its memory.
+    fn stated_unwritten_entry(&self, request_pos: usize) -> Option<String> {
+        let (recording, request) = (self.recording, self.record_at(request_pos));
+        let (index, term) = recording.log_position(request.step).filter(|_| recording.is_of_program)?;
+        let send_pos = recording.trace().send_pos(request_pos)?;
+        let has_entry = |node, pos| recording.term_at(node, index, recording.moment_after(pos)) == Some(term);
+        let start_pos = self.last_record_pos(request.peer, RecordKind::Started, 0, send_pos).unwrap_or(0);
+        let is_acked_unwritten = self.records(start_pos, send_pos).any(|(pos, reply)| {
+            reply.node == request.peer
+                && is_send_of(reply, "AppendEntries reply")
+                && is_positive_reply(reply)
+                && self.fields.read(reply).covers(index)
+                && has_entry(reply.peer, pos)
+                && recording.term_at(reply.node, index, recording.step_end(reply.step, reply.node))
+                    != Some(term)
+        });
+        (is_acked_unwritten && !has_entry(request.peer, send_pos))
+            .then(|| format!("entry {index} (term {term})"))
     }
 
     /// If the request misstates its sender's log, returns where it was sent, the broken rule, and a description.

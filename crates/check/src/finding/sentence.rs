@@ -272,7 +272,7 @@ impl fmt::Display for Evidence {
             HasSnapshot { index, term } => {
                 write!(f, "{node} has a snapshot ending at entry {index} (term {term})")
             }
-            NoSuchEntry => f.write_str("no log contains that entry"),
+            NoSuchEntry => f.write_str("no log has an entry with that index and term"),
 
             HandledPreVote { from } => write!(f, "{node} received a PreVote request from {from}"),
             Changed(change) => write!(f, "{node} {change} while handling it"),

@@ -123,7 +123,7 @@ fn in_memory_snapshot_that_matches_no_nodes_log_is_rejected() {
         let finding = harness.assert_only_violation(Property::Audit);
         let expected =
             format!("n3 has a snapshot ending at entry {} (term {})", last_included.0, last_included.1);
-        assert_eq!(violation_lines(finding), [&expected, "no log contains that entry"]);
+        assert_eq!(violation_lines(finding), [&expected, "no log has an entry with that index and term"]);
         assert_eq!(tracked_logs(&harness, 3)[1], [], "what is in it nobody knows");
         harness.set_log(3, last_included.0 + 1, &[(2, 8), (2, 9)]);
         harness.commit(3, last_included.0 + 1);

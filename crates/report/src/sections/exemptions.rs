@@ -70,7 +70,10 @@ pub(crate) fn waiver_hint(
         other_violated_properties.into_iter().filter(|other| *other != property).filter(is_design_dependent);
     let names: Vec<&str> =
         [property].into_iter().chain(other_violated_properties).map(Property::name).collect();
-    is_design_dependent(&property).then(|| format!("If by design: --waive {}", names.join(",")))
+    // A write that violates this property is always a bug.
+    let condition =
+        if property == Property::LogOrder { "If a read is stale by design" } else { "If by design" };
+    is_design_dependent(&property).then(|| format!("{condition}: --waive {}", names.join(",")))
 }
 
 /// Suggests the waiver that lets a run continue towards the violation that its scenario expects. `None` unless `property`

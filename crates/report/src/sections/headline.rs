@@ -170,7 +170,9 @@ pub(crate) fn violation_detail_lines(violation: &Finding, explanation: &Explanat
         .into_iter()
         .filter(|detail| should_print_detail(explanation, violation.property, &detail.text))
     {
-        output.plain(format!("  {}", detail.text));
+        // The place belongs to the error, and not to the last line of its traceback.
+        let (text, traceback) = detail.text.split_at(detail.text.find('\n').unwrap_or(detail.text.len()));
+        output.plain(format!("  {text}"));
         // A fault carries the step number of the affected node's last step, which may be lower than that
         // of the previous line. Print the time instead, so that step numbers never go backwards.
         let location = match detail.at.step < highest_step_shown {
@@ -178,7 +180,7 @@ pub(crate) fn violation_detail_lines(violation: &Finding, explanation: &Explanat
             false => format!(" (step {})", format_number(detail.at.step)),
         };
         highest_step_shown = highest_step_shown.max(detail.at.step);
-        output.add(Style::Dim, location).end_line();
+        output.add(Style::Dim, location).plain(traceback).end_line();
     }
     output
 }

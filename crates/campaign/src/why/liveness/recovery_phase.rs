@@ -3,9 +3,10 @@
 //! recovers.
 
 use crate::why::explainer::Explainer;
-use crate::why::format::join_list;
+use crate::why::format::{format_millis, join_list};
 use crate::why::priority::Priority;
 use whitewater_check::observe::Role;
+use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {
@@ -37,11 +38,17 @@ impl Explainer<'_> {
         } else {
             format!("; the simulator has restarted {}", join_list(restarted_nodes))
         };
+        // Each stage of the recovery check has a time limit of its own.
+        let stall =
+            self.verdict.stalled.as_ref().filter(|stall| Stall::from_finding(stall) == Stall::Recovery);
+        let clock = stall.filter(|stall| stall.at.time > time).map_or_else(String::new, |stall| {
+            format!("; the time limit counts from {}", format_millis(stall.at.time))
+        });
         self.add_line(
             Priority::FAULT_INJECTION_END,
             start_pos,
             "§5.6",
-            format!("fault injection ends (running: {}){restarts}", join_list(running_nodes)),
+            format!("fault injection ends (running: {}){restarts}{clock}", join_list(running_nodes)),
         );
     }
 

@@ -68,9 +68,15 @@ impl Explainer<'_> {
         let mut text =
             say!("{node} rejects {leader}'s {request_name} ({} time since step {first_step})", nth);
         if let Some(time_point) = self.finished_step_end(step, node) {
-            let term = State::Term(self.recording.state(node, time_point).term);
-            let log_end = State::LogEnd(self.recording.last_log_id(node, time_point));
-            text = say!("{}; it is in term {} and its log {}", text, After(term), After(log_end));
+            let term = self.recording.state(node, time_point).term;
+            let request_term = self.recording.trace().step_start(step).map_or(0, |(_, request)| request.term);
+            // The log plays no part in the rejection of an earlier term. A message without a term has 0.
+            text = if (1..term).contains(&request_term.into()) {
+                say!("{}; it is in term {}, later than the request's", text, After(State::Term(term)))
+            } else {
+                let log_end = State::LogEnd(self.recording.last_log_id(node, time_point));
+                say!("{}; it is in term {} and its log {}", text, After(State::Term(term)), After(log_end))
+            };
         }
         self.add_line(Priority::REPEATED_REJECTION, send_pos, "§5.3", (LineTopic::Log, text));
     }

@@ -35,8 +35,7 @@ impl Explainer<'_> {
             (false, _) if counted_nodes == 0 => format!("with no {tally_label}"),
             (false, true) => {
                 format!(
-                    "with only {} of {} {tally_label} ({counted_names})",
-                    counted_nodes.count_ones(),
+                    "without a quorum of the {} nodes ({tally_label}: {counted_names})",
                     self.recording.nodes()
                 )
             }

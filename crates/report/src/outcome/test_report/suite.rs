@@ -254,6 +254,10 @@ impl TestReport {
         let mut targets: Vec<String> = unreached_coverage_markers.map(|(name, _)| name.to_owned()).collect();
         let mut admin_request_counts = AdminCounts::default();
         self.executed_scenarios().for_each(|(_, summary)| admin_request_counts.merge(&summary.orders));
+        if admin_request_counts.changes.asked == 0 {
+            // Without a membership change, no log has a configuration to remove.
+            targets.retain(|name| name != "configuration_truncated");
+        }
         for (label, counts) in [
             ("leadership transfer", admin_request_counts.transfers),
             ("membership change", admin_request_counts.changes),
