@@ -45,14 +45,24 @@ const PATTERN_CHECKS: &[PatternCheck] = &[
                 && (record.a + 1..=record.b).contains(&matched.captured_number(0))
         })
     }),
-    ("only # of # votes (*", |matched| {
-        matched.captured_nodes(2) == matched.acknowledging_nodes("RequestVote reply", 0)
-            && matched.captured_nodes(2).len() == matched.captured_number(0) as usize
+    ("without a quorum of the # nodes", |matched| {
+        let started = matched.trace.iter().filter(|record| record.what == RecordKind::Started);
+        BTreeSet::from_iter(started.map(|record| record.node)).len() == matched.captured_number(0) as usize
     }),
-    ("entry # (term #) with only # of # replicas (*", |matched| {
-        matched.captured_nodes(4)
+    ("entry # (term #) without a quorum of the # nodes (replicas: *", |matched| {
+        matched.captured_nodes(3)
             == matched.acknowledging_nodes("AppendEntries reply", matched.captured_number(0))
-            && matched.captured_nodes(4).len() == matched.captured_number(2) as usize
+    }),
+    ("commits entries up to #, including entry #", |matched| {
+        matched.step_has_record(|record| {
+            record.what == RecordKind::Committed
+                && record.b == matched.captured_number(0)
+                && record.a < matched.captured_number(1)
+        })
+    }),
+    ("including entry # (term #), in term # (replicas: *", |matched| {
+        matched.captured_nodes(3)
+            == matched.acknowledging_nodes("AppendEntries reply", matched.captured_number(0))
     }),
     ("votes for @ in term #", |matched| {
         matched.step_has_record(|record| {
