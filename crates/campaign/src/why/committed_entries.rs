@@ -136,11 +136,7 @@ impl Explainer<'_> {
             && !self.is_old_term_commit_safe(node, time_point, pos);
         let entry_text = format_entry(index, entry);
         let members = self.config_for_commit(node, index, time_point, replica_mask);
-        let has_ack_without_entry = acks_through_index.iter().any(|ack| {
-            self.acked_without_entry(*ack, index, entry)
-                || self.lacks_entry(ack.peer, index, entry, time_point)
-        });
-        let tally_label = if has_ack_without_entry { "acks" } else { "replicas" };
+        let tally_label = self.tally_label(&acks_through_index, index, entry, time_point);
         let tally_text = self.describe_quorum_tally(
             QuorumKind::Commit,
             tally_label,
@@ -151,12 +147,8 @@ impl Explainer<'_> {
         self.explain_quorum_config(QuorumKind::Commit, node, time_point, members, replica_mask);
         let can_count_acks = self.are_acks_observable() || !self.may_have_received_ack(node, time_point);
         if !can_count_acks {
-            self.add_line(
-                Priority::COMMIT_WITH_UNKNOWN_ACKS,
-                pos,
-                "§5.3",
-                (LineTopic::Commit, format!("{node} commits {entry_text}")),
-            );
+            let text = (LineTopic::Commit, format!("{node} commits {entry_text}"));
+            self.add_line(Priority::COMMIT_WITH_UNKNOWN_ACKS, pos, "§5.3", text);
         } else if !self.is_quorum(QuorumKind::Commit, members, replica_mask) {
             self.report_stale_ack(node, index, replica_mask, time_point);
             self.report_ack_below_index(node, index, &acks, pos);
@@ -178,8 +170,8 @@ impl Explainer<'_> {
                 Some(_) => format!("entries up to {commit_index}, including {entry_text},"),
                 None => format!("entry {index}"),
             };
-            let text = (LineTopic::Commit, format!("{node} commits {entries} in term {term} {tally_text}"));
-            self.add_line(Priority::COMMIT_WITH_KNOWN_ACKS, pos, "§5.3", text);
+            let text = format!("{node} commits {entries} in term {term} {tally_text}");
+            self.add_line(Priority::COMMIT_WITH_KNOWN_ACKS, pos, "§5.3", (LineTopic::Commit, text));
         }
         let leader_log = self.recording.history(node).memory.entries_at(time_point);
         acks_through_index.iter().for_each(|ack| self.check_acked_entries(node, index, &leader_log, *ack));
@@ -201,6 +193,15 @@ impl Explainer<'_> {
             }
         }
         self.queue_explanation(ExplainTask::Election(node, term));
+    }
+
+    /// Calls the nodes that have acked an entry its replicas only if all of them had it, and still have it.
+    fn tally_label(&self, acks: &[Ack], index: Index, entry: Entry, time_point: Moment) -> &'static str {
+        let is_hollow = |ack: &Ack| {
+            self.acked_without_entry(*ack, index, entry)
+                || self.lacks_entry(ack.peer, index, entry, time_point)
+        };
+        if acks.iter().any(is_hollow) { "acks" } else { "replicas" }
     }
 
     /// Returns true if the follower that sent `ack` did not hold `entry` at `index` at the time of

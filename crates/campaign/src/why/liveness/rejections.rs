@@ -71,7 +71,7 @@ impl Explainer<'_> {
             let term = self.recording.state(node, time_point).term;
             let request_term = self.recording.trace().step_start(step).map_or(0, |(_, request)| request.term);
             // The log plays no part in the rejection of an earlier term. A message without a term has 0.
-            text = if (1..term).contains(&request_term.into()) {
+            text = if (1..term).contains(&u64::from(request_term)) {
                 say!("{}; it is in term {}, later than the request's", text, After(State::Term(term)))
             } else {
                 let log_end = State::LogEnd(self.recording.last_log_id(node, time_point));
