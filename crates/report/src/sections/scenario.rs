@@ -12,6 +12,7 @@ use crate::text::styled::{Style, StyledText, labeled_list};
 use crate::timeline::trace::{LogSource, styled_trace};
 use std::collections::BTreeMap;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
+use whitewater_check::property::Property;
 use whitewater_scenario::internal::ScenarioExt;
 use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::internal::expectation_title;
@@ -203,13 +204,17 @@ fn expectation_lines(summary: &Summary) -> StyledText {
             },
         ),
     }
-    let checked = Vec::from_iter(checked_properties(std::slice::from_ref(summary)));
-    for (label, properties) in
-        [("checked", &checked), ("not observed", &summary.not_observed), ("waived", &summary.waived)]
-    {
-        let property_names = properties.iter().map(|property| property.name().to_owned());
-        output.append(labeled_list(&format!("     {label}: "), property_names));
-    }
+    let name = |property: Property| property.name().to_owned();
+    // The timers of figure 2 are checked under this property even if its rule on votes is not.
+    let unobserved_name =
+        |property| name(property) + if property == Property::StaysWithLeader { " for votes" } else { "" };
+    output
+        .append(labeled_list("     checked: ", checked_properties(std::slice::from_ref(summary)).map(name)));
+    output.append(labeled_list(
+        "     not observed: ",
+        summary.not_observed.iter().copied().map(unobserved_name),
+    ));
+    output.append(labeled_list("     waived: ", summary.waived.iter().copied().map(name)));
     output.add(Style::Dim, format!("     digest {:#018x}", summary.digest)).end_line();
     output
 }
