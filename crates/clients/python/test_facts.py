@@ -231,6 +231,13 @@ class OverwritesOnlyInMemory(Raft):
             super().replace_from(index, entries)
 
 
+class KeepsMatchIndex(Raft):
+    def count_votes(self) -> None:
+        kept = dict(self.match_index)
+        super().count_votes()
+        self.match_index.update(kept)
+
+
 def at(millis: int, action: str, lasts: int = 0, **fields: object) -> dict[str, object]:
     return {"at": f"{millis}ms", "do": {action: fields}, **({"for": f"{lasts}ms"} if lasts else {})}
 
@@ -339,6 +346,11 @@ CASES: dict[type[Raft], tuple[list[dict[str, object]], str, str]] = {
         [at(20, "isolate", 22, node="n1"), write(30), at(40, "timeout", node="n2"), at(150, "timeout", node="n1")],
         "entry 2 (term 2), which n1 has acked but not written",
         "misled",
+    ),
+    KeepsMatchIndex: (
+        [at(40, "timeout", node="n2"), at(80, "timeout", node="n1")],
+        "'s ack (term 1, index 1)",
+        "on n2's RequestVote reply",
     ),
     SendsNegativeTerm: ([], "sent a wrong last log entry", "breaks"),
 }

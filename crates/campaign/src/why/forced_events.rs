@@ -53,7 +53,11 @@ pub(super) fn forced_timeouts(recording: &Recording, lines: &[RankedLine]) -> Op
         items.push(format!("{} more", others - items.len()));
     }
     if earlier > 0 {
-        items.push(format!("{earlier} earlier"));
+        items.push(if earlier == 1 {
+            "an earlier one".to_owned()
+        } else {
+            format!("{earlier} earlier ones")
+        });
     }
     let noun = if items.len() == 1 { "timeout" } else { "timeouts" };
     let list = join_list(items);

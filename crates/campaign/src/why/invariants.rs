@@ -12,7 +12,7 @@ use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
 use whitewater_check::statement::{Changed, Evidence, Statement};
-use whitewater_check::types::{At, Index, NodeId};
+use whitewater_check::types::{At, Index, NodeId, Term};
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{Record, RecordKind};
 
@@ -125,6 +125,21 @@ impl Explainer<'_> {
         self.has_only_votes_from(at, peer).then_some(Statement::UnacknowledgedMatch { peer, term, index })
     }
 
+    /// Shows the ack from before `term` that may have left the leader with this matchIndex for `peer`.
+    fn show_ack_of_earlier_term(&mut self, at: At, peer: NodeId, term: Term, index: Index) {
+        let end_pos = self.recording.trace_len(self.recording.step_end(at.step, at.node));
+        let ack = self.records(0, end_pos).rfind(|(_, record)| {
+            (record.node, record.peer, record.granted()) == (at.node, peer, Some(true))
+                && record.what == RecordKind::Received(Kind::AppendEntriesReply)
+                && Term::from(record.term) < term
+                && self.fields.read(record).last_index() == Some(index)
+        });
+        if let Some((pos, ack)) = ack {
+            let text = format!("{} receives {peer}'s {}", at.node, self.fields.format_message(ack));
+            self.add_line(Priority::STALE_ACK, pos, "", text);
+        }
+    }
+
     /// Describes a commitIndex, matchIndex or nextIndex that is too low.
     fn describe_index_violation(&mut self, evidence: &[Evidence], at: At) -> Option<(LineTopic, String)> {
         use Statement::{CommitIndex, MatchIndex, NextIndex};
@@ -139,8 +154,9 @@ impl Explainer<'_> {
             }
             (_, Statement::UnacknowledgedMatch { peer, term, index }) => {
                 self.queue_explanation(ExplainTask::Election(node, term));
+                self.show_ack_of_earlier_term(at, peer, term, index);
                 let before = self.recording.step_end(at.step, node).saturating_sub(1);
-                // A new leader's value is left from an earlier term, and not from the vote.
+                // A new leader's value does not come from the vote that elected it.
                 let is_new = self.recording.state(node, before).role != Role::Leader;
                 let trigger_text = if is_new { " from the start of its term" } else { &trigger_text };
                 format!(

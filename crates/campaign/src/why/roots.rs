@@ -530,7 +530,8 @@ impl Explainer<'_> {
             self.node_ids().any(|node| self.recording.entry(node, *index, time_point).is_some())
         };
         if let Some(index) = reported_log_index.filter(is_in_any_log) {
-            let text = format!("the logs contain {}", self.describe_entries_at(index, time_point));
+            let text =
+                format!("the logs or snapshots contain {}", self.describe_entries_at(index, time_point));
             self.add_step_line(Priority::CLUSTER_STATE, node, time_point, "", text);
         }
         self.add_causal_chain_lines(blamed_step.unwrap_or(violation.at.step));
