@@ -147,11 +147,34 @@ impl Project {
         unchecked.push(json!("progress"));
         let is_passed = |result: &&Value| {
             result["status"] == "passed"
-                || result["status"] == "inconclusive" && unchecked.contains(&result["recorded"])
+                || result["status"] == "inconclusive"
+                    && (unchecked.contains(&result["recorded"])
+                        || self.do_options_prevent_check(result, &seeds))
         };
         let not_passed = results.iter().find(|result| !is_passed(result));
         require_equal!(not_passed, None::<&Value>, "a regression does not pass without its bug");
         Ok(!results.is_empty())
+    }
+
+    /// A regression keeps the options that its seed drew, which may switch off a feature that other seeds have.
+    fn do_options_prevent_check(&self, result: &Value, seeds: &str) -> bool {
+        let name = result["name"].as_str().expect("it has a name");
+        let capsule: Value = self
+            .folder
+            .read(&format!("whitewater-regressions/{name}"))
+            .parse()
+            .expect("a regression is JSON");
+        let mut file = self.file.clone();
+        file["system"] = capsule["system"].clone();
+        for options in file["system"].as_object_mut().expect("a capsule names its system").values_mut() {
+            options.as_object_mut().expect("a system has options").remove("bug");
+        }
+        self.folder.write("drawn.json", &file);
+        let control =
+            self.folder.whitewater(&format!("run drawn.json {seeds} --format json --trace none")).json();
+        control["scenarios"][0]["not_observed"]
+            .as_array()
+            .is_some_and(|names| names.contains(&result["recorded"]))
     }
 }
 
