@@ -71,7 +71,7 @@ impl Explainer<'_> {
                 Evidence { at, says: Statement::StoodAfterSilence { term, after } },
             ] => {
                 self.queue_explanation(ExplainTask::Election(silent_at.node, leader_term));
-                self.blame_neglect(silent_at, at);
+                self.blame_neglect(silent_at, leader_term, at);
                 self.show_step(at, |node, _| {
                     format!("{node} times out {} after that leader last sent it anything, and starts an election for term {term}", format_millis(after))
                 });
@@ -204,7 +204,7 @@ impl Explainer<'_> {
     }
 
     /// Blames the leader's last round of messages before a follower's `timeout`, which left that follower out.
-    fn blame_neglect(&mut self, silent_at: At, timeout: At) {
+    fn blame_neglect(&mut self, silent_at: At, term: Term, timeout: At) {
         let is_sent = |record: &Record| {
             record.node == silent_at.node
                 && sent_kind(record.what).is_some()
@@ -216,8 +216,15 @@ impl Explainer<'_> {
                 .step_start(record.step)
                 .is_some_and(|(_, event)| event.what == RecordKind::Interval)
         };
-        let messages = self.records(0, usize::MAX).filter(|(_, record)| is_sent(record));
-        let Some((pos, message)) = messages.max_by_key(|(_, record)| is_on_timer(record)) else { return };
+        let round = self.records(0, usize::MAX).rfind(|(_, record)| is_sent(record) && is_on_timer(record));
+        let Some((pos, message)) = round else {
+            // A step that serves one follower owes the others nothing. What is missing is the next heartbeat.
+            return self.blame_event(self.last_heartbeat_step(silent_at, term), "§5.2", |node, _| {
+                format!(
+                    "{node} sends its last heartbeat as leader of term {term}; only other traffic follows"
+                )
+            });
+        };
         let text = format!(
             "{} sends {} to {}, but nothing to {}, which has answered all of its requests",
             silent_at.node,

@@ -3,7 +3,7 @@
 use crate::why::{assert_consistent_with_trace, explain_seed, load_scenario, parse_scenario, render_lines};
 use std::sync::atomic::AtomicBool;
 use whitewater_campaign::batch::{Batch, Overrides};
-use whitewater_campaign::blame_check::{BugFixOptions, check_explanations};
+use whitewater_campaign::blame_check::{BugFixOptions, check_blame, check_explanations};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_systems::SYSTEMS;
 use whitewater_systems::whitewater::{HONEST_AFTER, HONEST_IN};
@@ -23,6 +23,24 @@ fn explanation_never_marks_a_step_of_correct_raft_as_faulty() {
     let explanation_totals =
         check_explanations(&batch, bug_fix_options, (30, 1), &AtomicBool::new(false)).expect("it runs");
     assert_eq!((explanation_totals.told, explanation_totals.false_accusations), (30, 0));
+}
+
+/// Between its slow heartbeats, this leader rightly sends entries to single followers.
+#[test]
+fn late_heartbeat_is_not_blamed_on_other_traffic() {
+    let campaign = load_scenario("campaign/liveness");
+    let mut runner = (SYSTEMS[0].runner)();
+    let mut explained = 0;
+    for seed in 1..=12 {
+        let mut plan = campaign.plan(seed);
+        plan.system.bug = Some("heartbeats-too-slow".to_owned());
+        let options = BugFixOptions { after: HONEST_AFTER, at: HONEST_IN };
+        if let Some(check) = check_blame(runner.as_mut(), &plan, options).expect("it runs") {
+            assert_eq!(check.false_accusations, [], "seed {seed}");
+            explained += u32::from(check.names_it);
+        }
+    }
+    assert_eq!(explained, 12);
 }
 
 #[test]
