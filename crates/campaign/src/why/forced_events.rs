@@ -43,21 +43,12 @@ pub(super) fn forced_timeouts(recording: &Recording, lines: &[RankedLine]) -> Op
         .faults
         .iter()
         .filter(|fault| fault.effect == FaultEffect::Timeout && fault.start <= until);
-    let first_pos = *positions.first()?;
-    let (mut earlier, mut others) = (0, 0);
-    for fault in forced {
-        let count = if fault.start < trace.records()[first_pos].time { &mut earlier } else { &mut others };
-        *count += fault.nodes.count_ones() as usize;
-    }
-    if others > items.len() {
-        items.push(format!("{} more", others - items.len()));
-    }
-    if earlier > 0 {
-        items.push(if earlier == 1 {
-            "an earlier one".to_owned()
-        } else {
-            format!("{earlier} earlier ones")
-        });
+    let count: usize = forced.map(|fault| fault.nodes.count_ones() as usize).sum();
+    // The others may be earlier or later.
+    match count.saturating_sub(items.len()) {
+        0 => {}
+        1 => items.push("1 other".to_owned()),
+        others => items.push(format!("{others} others")),
     }
     let noun = if items.len() == 1 { "timeout" } else { "timeouts" };
     let list = join_list(items);
@@ -65,7 +56,7 @@ pub(super) fn forced_timeouts(recording: &Recording, lines: &[RankedLine]) -> Op
     if recording.heartbeat > recording.election_timeout_max {
         text += &format!("; heartbeats are {} apart", format_millis(recording.heartbeat));
     }
-    Some((first_pos, text))
+    Some((*positions.first()?, text))
 }
 
 /// Returns the last choice that a kit has made on the node of the step `blamed`, and its trace position. A kit logs such

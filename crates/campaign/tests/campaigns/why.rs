@@ -32,7 +32,7 @@ const FIGURE_8_EXPLANATION: &[&str] = &[
     "2 n2 starts in term 3 with entry 2 (term 2, no-op)",
     "5 n5 starts in term 3 with entry 2 (term 3, no-op)",
     "5 n5 crashes",
-    "6 forced election timeouts: n1 at 3ms, n5 at 55ms and 1 more",
+    "6 forced election timeouts: n1 at 3ms, n5 at 55ms and 1 other",
     "11 n1 becomes leader of term 4 (votes: n1, n2, n3) §5.2",
     "18 n3 appends entry 2 (term 2, no-op) from n1 §5.3",
     "19 n1 commits entry 2 (term 2) in term 4 by counting replicas (n1, n2, n3) breaks §5.4.2",

@@ -45,13 +45,14 @@ const PATTERN_CHECKS: &[PatternCheck] = &[
                 && (record.a + 1..=record.b).contains(&matched.captured_number(0))
         })
     }),
-    ("without a quorum of the # nodes", |matched| {
-        let started = matched.trace.iter().filter(|record| record.what == RecordKind::Started);
-        BTreeSet::from_iter(started.map(|record| record.node)).len() == matched.captured_number(0) as usize
+    ("only # of # votes (*", |matched| {
+        matched.captured_nodes(2) == matched.acknowledging_nodes("RequestVote reply", 0)
+            && matched.captured_nodes(2).len() == matched.captured_number(0) as usize
     }),
-    ("entry # (term #) without a quorum of the # nodes (replicas: *", |matched| {
-        matched.captured_nodes(3)
+    ("entry # (term #) with only # of # replicas (*", |matched| {
+        matched.captured_nodes(4)
             == matched.acknowledging_nodes("AppendEntries reply", matched.captured_number(0))
+            && matched.captured_nodes(4).len() == matched.captured_number(2) as usize
     }),
     ("commits entries up to #, including entry #", |matched| {
         matched.step_has_record(|record| {

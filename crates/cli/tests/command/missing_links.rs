@@ -72,7 +72,7 @@ fn stall_blames_the_first_missing_link() {
 #[test]
 fn election_without_a_quorum_shows_the_reused_vote_and_the_forced_timeouts() {
     let (blamed, others) = explain("node->votes = 0;", "");
-    assert!(blamed.concat().contains("without a quorum of the 3 nodes"), "{blamed:?}");
+    assert!(blamed.concat().contains("with only 1 of 3 votes"), "{blamed:?}");
     let others = others.join("\n");
     assert!(others.contains("vote for term 1, which does not count"), "{others}");
     assert!(others.starts_with("forced election timeouts: n1 at 1ms"), "{others}");

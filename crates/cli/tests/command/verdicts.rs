@@ -58,11 +58,7 @@ fn leader_that_crashes_in_the_step_that_elects_it_has_led() {
             { "at": "10ms", "do": [{ "timeout": { "node": "n1" } }, { "timeout": { "node": "n4" } }] },
             { "at": "16ms", "do": { "crash": { "node": "n4", "after_effects": 20 } } }]"#,
     );
-    let parts = [
-        "election_safety",
-        "n4 becomes leader of term 1 without a quorum of the 5 nodes (votes: n4, n5)",
-        "breaks §5.2",
-    ];
+    let parts = ["election_safety", "n4 becomes leader of term 1 with only 2 of 5 votes", "breaks §5.2"];
     folder.expect(1, "run a.json --bug n4.half-is-a-majority-of-votes", &parts);
 }
 

@@ -35,7 +35,8 @@ impl Explainer<'_> {
             (false, _) if counted_nodes == 0 => format!("with no {tally_label}"),
             (false, true) => {
                 format!(
-                    "without a quorum of the {} nodes ({tally_label}: {counted_names})",
+                    "with only {} of {} {tally_label} ({counted_names})",
+                    counted_nodes.count_ones(),
                     self.recording.nodes()
                 )
             }
