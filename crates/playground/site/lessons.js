@@ -84,15 +84,15 @@ const PARTITION_STEPS = [
   {
     run: PARTITION,
     text: "The network heals. n1 receives a heartbeat from n3, sees the higher term, and steps down.",
-    from: "network heals", at: "n1 becomes follower in term 2", to: "n2 truncates its log", showsHeartbeats: true,
+    from: "network heals", at: "n1 becomes follower in term 2", to: "n2 truncates its old log", showsHeartbeats: true,
     after: ["n1 <- n3 AppendEntries term 2, heartbeat"],
     nodes: "follower 2 [1* 1] | follower 1 [1* 1] | leader 2 [1* 2* 2*] | follower 2 [1* 2* 2*] | follower 2 [1* 2* 2]",
   },
   {
     run: PARTITION,
     text: "n1 and n2 replace their uncommitted entry (✂) with n3's entries, and all five logs agree. The first write is gone, but its client was never told that it had succeeded.",
-    from: "network heals", at: "n2 truncates its log", to: "n3 <- n2 AppendEntries reply term 2, matchIndex 3", showsHeartbeats: true,
-    after: ["n1 truncates its log"], never: ["replies to c1#1"],
+    from: "network heals", at: "n2 truncates its old log", to: "n3 <- n2 AppendEntries reply term 2, matchIndex 3", showsHeartbeats: true,
+    after: ["n1 truncates its old log"], never: ["replies to c1#1"],
     nodes: "follower 2 [1* 2* 2*] | follower 2 [1* 2* 2*] | leader 2 [1* 2* 2*] | follower 2 [1* 2* 2*] | follower 2 [1* 2* 2*]",
   },
 ];
@@ -114,15 +114,15 @@ const FIGURE_8_STEPS = [
   {
     run: FIGURE_8_BUG,
     text: "n1 crashes and n5 restarts. n5's last entry, from term 3, is newer than those of n3 and n4, so they vote for it. It becomes leader without the committed entry.",
-    from: "n5 becomes candidate in term 5", at: "n5 becomes leader of term 5", to: "n3 truncates its log",
+    from: "n5 becomes candidate in term 5", at: "n5 becomes leader of term 5", to: "n3 truncates its old log",
     after: ["n5 <- n3 RequestVote reply term 5, granted", "n5 <- n4 RequestVote reply term 5, granted"],
     nodes: "down | follower 5 [1 2 4] | follower 5 [1 2] | follower 5 [1] | leader 5 [1 3 5]",
   },
   {
     run: FIGURE_8_BUG,
     text: "n5 overwrites entry 2 on n2 and n3 (✂) with its own. An entry that n1 had committed and applied is lost.",
-    from: "n5 becomes leader of term 5", at: "n3 truncates its log", to: "n5 <- n4 AppendEntries reply term 5, matchIndex 2",
-    after: ["n1 commitIndex 0 -> 2", "n1 applies entry 2", "n2 truncates its log"],
+    from: "n5 becomes leader of term 5", at: "n3 truncates its old log", to: "n5 <- n4 AppendEntries reply term 5, matchIndex 2",
+    after: ["n1 commitIndex 0 -> 2", "n1 applies entry 2", "n2 truncates its old log"],
     nodes: "down | follower 5 [1 3] | follower 5 [1 3] | follower 5 [1] | leader 5 [1 3 5]",
   },
   {
@@ -134,8 +134,8 @@ const FIGURE_8_STEPS = [
   {
     run: FIGURE_8,
     text: "n5 still wins and overwrites entry 2. This time no node had committed or applied it, so no promise is broken.",
-    from: "n5 becomes leader of term 5", at: "n3 truncates its log", to: "n5 <- n4 AppendEntries reply term 5, matchIndex 2",
-    after: ["n2 truncates its log"], notYet: ["commitIndex", "applies entry"],
+    from: "n5 becomes leader of term 5", at: "n3 truncates its old log", to: "n5 <- n4 AppendEntries reply term 5, matchIndex 2",
+    after: ["n2 truncates its old log"], notYet: ["commitIndex", "applies entry"],
     nodes: "down | follower 5 [1 3] | follower 5 [1 3] | follower 5 [1] | leader 5 [1 3 5]",
   },
   {
