@@ -174,6 +174,24 @@ fn heartbeats_for_a_paused_node_are_no_storm() {
 }
 
 #[test]
+fn heartbeats_that_wait_for_a_fault_are_no_storm() {
+    let actions = [
+        r#"hold: { from: "follower" }"#,
+        r#"clog: { node: "follower" }"#,
+        r#"stall_disk: { node: "follower" }"#,
+    ];
+    for (number, action) in actions.iter().enumerate() {
+        // The write makes the stalled disk block its node.
+        let fields = format!(
+            r#"heartbeat: "5ms", timeline: [{{ at: "1s", do: {{ {action} }} }}, {{ at: "1001ms", do: {{ request: {{ node: "leader" }} }} }}]"#
+        );
+        let folder = folder_with(&format!("long-wait-{number}"), &fields);
+        let text = output_of(&folder, "fuzz a.json --seeds 1 --no-shrink --set run_for=2000s", 3);
+        assert!(text.contains("messages wait for a `hold`") && !text.contains("storm"), "{action}: {text}");
+    }
+}
+
+#[test]
 fn output_names_a_failover_that_a_filter_rules_out() {
     let timeline = r#"timeline: [{ at: "1s", do: { drop: { kind: "request_vote" } }, standing: true }]"#;
     let folder = folder_with("no-failover", timeline);

@@ -33,6 +33,13 @@ pub(super) fn event_limit(environment: &Environment, settings: &Settings) -> u64
     budget.min(settings.max_events).min(MAX_EVENTS)
 }
 
+/// Roughly how many messages wait for a fault to end. A correct sender goes on sending, so they show no storm.
+fn blocked_message_count(environment: &Environment) -> usize {
+    let blocked = environment.processes.iter().filter(|process| process.is_paused || process.disk.is_stalled);
+    let at_nodes: usize = blocked.map(|process| process.inbox.len() + process.deferred_effects.len()).sum();
+    at_nodes + environment.interceptor.held_messages().count()
+}
+
 /// Describes the first limit that the run has exceeded, if any, as a storm or as a limit of the simulator.
 pub(super) fn describe_resource_limit(environment: &Environment, settings: &Settings) -> Option<String> {
     let Environment { counters, messages, clients, now, .. } = environment;
@@ -63,6 +70,12 @@ pub(super) fn describe_resource_limit(environment: &Environment, settings: &Sett
     } else if paused_inboxes.sum::<usize>() > MAX_MESSAGES_IN_FLIGHT / 2 {
         format!(
             "{SIMULATOR_LIMIT}: more than {} messages wait for paused nodes; shorten the `pause`, or use `crash`",
+            MAX_MESSAGES_IN_FLIGHT / 2
+        )
+    } else if blocked_message_count(environment) > MAX_MESSAGES_IN_FLIGHT / 2 {
+        format!(
+            "{SIMULATOR_LIMIT}: more than {} messages wait for a `hold`, `clog` or `stall_disk`; shorten it, or use \
+             `drop` or `crash`",
             MAX_MESSAGES_IN_FLIGHT / 2
         )
     } else if messages.used_slot_count() > MAX_MESSAGES_IN_FLIGHT {
