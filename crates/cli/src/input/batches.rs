@@ -42,7 +42,7 @@ pub(crate) fn load_scenarios(
         scenario.scenario.recorded_failure().is_some_and(|failure| !failure.is_unmet_expectation())
     };
     if !global_args.quiet && scenarios.iter().any(is_saved_violation) {
-        eprint("note: as a scenario, a capsule expects its failure, so it passes while the bug exists");
+        eprint("note: as a scenario, a capsule expects its failure, so a pass means that the bug exists");
         eprint(format_args!(
             "help: to test a fix, put it in the regressions folder and run `{program} test --regressions`"
         ));

@@ -116,10 +116,14 @@ impl Project {
     }
 
     fn require_same_verdict_on_file(&self, name: &str) -> Result<(), (String, String)> {
-        let replayed = self.folder.whitewater(&format!("replay {name}")).exit;
-        require_equal!([1, 3].contains(&replayed), true, "`replay` does not reproduce a regression");
+        let replayed = self.folder.whitewater(&format!("replay {name} --format json"));
+        require_equal!([1, 3].contains(&replayed.exit), true, "`replay` does not reproduce a regression");
         // As a scenario, a capsule expects its violation, but not that its expectations are missed.
-        let expected = if self.misses_expectation(name) { 3 } else { 0 };
+        let expected = if self.misses_expectation(name) {
+            3
+        } else {
+            i32::from(has_further_safety_violation(&replayed.json()))
+        };
         require_equal!(self.folder.whitewater(&format!("run {name}")).exit, expected, "`run` disagrees");
         Ok(())
     }
@@ -176,6 +180,17 @@ impl Project {
             .as_array()
             .is_some_and(|names| names.contains(&result["recorded"]))
     }
+}
+
+/// A run goes on after it has broken a protocol invariant, so the capsule of one may break a safety property too.
+fn has_further_safety_violation(replay: &Value) -> bool {
+    let recorded = &replay["capsule"]["property"];
+    let is_expected =
+        |property: &Value| property == recorded || recorded == "fresh_reads" && property == "linearizability";
+    let found = replay["scenario"]["found"].as_array().expect("a replay lists its violations");
+    found
+        .iter()
+        .any(|it| it["class"] == "outcome" && it["property"] != "progress" && !is_expected(&it["property"]))
 }
 
 /// Returns what was tested, for the counts.
