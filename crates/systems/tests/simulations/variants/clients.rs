@@ -117,10 +117,6 @@ impl Node {
                 self.send(origin_node, Body::ReadIndexReply(command, read_index), io);
             }
         }
-        // A deposed leader may apply entries before its successor does, whose reads would then be stale.
-        if !self.is_leader() && self.has_variant(Variant::BackgroundApply) {
-            self.confirmed_reads.clear();
-        }
         for (command, _) in
             self.confirmed_reads.extract_if(.., |(_, read_index)| *read_index <= self.applied_index)
         {

@@ -231,6 +231,10 @@ impl Node {
     pub(super) fn step_down(&mut self, io: &mut NodeEffects<'_>) {
         if self.is_leader() {
             self.reset_election_timer(io);
+            // A deposed leader may apply entries before its successor does, whose reads would then be stale.
+            if self.has_variant(Variant::BackgroundApply) {
+                self.confirmed_reads.clear();
+            }
         }
         (self.role, self.leader, self.pre_vote_start_step) = (Role::Follower, None, None);
     }
