@@ -7,7 +7,7 @@
 use crate::features::{SlowQuorum, Time};
 use crate::node::Node;
 use crate::progress::Mode;
-use crate::types::Role;
+use crate::types::{NodeId, Role};
 
 impl<C: Clone> Node<C> {
     /// How much longer than usual this node may lead without a quorum, because it waits for a slow message.
@@ -21,6 +21,15 @@ impl<C: Clone> Node<C> {
         self.slow_quorum.extra_time =
             self.extra_quorum_timeout().saturating_mul(2).saturating_add(self.features.election_timeout_max);
         self.slow_quorum.commit_index = self.state.commit_index;
+    }
+
+    /// Takes back one doubling if the node that this lagging follower elected has given up and campaigns again. Otherwise a
+    /// leader that hears no replies would win every election, because the others wait for it.
+    pub(crate) fn note_candidate(&mut self, candidate: NodeId) {
+        if self.is_lagging_follower() && self.state.voted_for == Some(candidate) {
+            let extra_time = &mut self.slow_quorum.extra_time;
+            *extra_time = extra_time.saturating_sub(self.features.election_timeout_max) / 2;
+        }
     }
 
     /// Returns true if this leader has sent the follower a chunk, or entries of an earlier term, and has no acknowledgement.

@@ -273,6 +273,9 @@ impl<C: Clone> Node<C> {
         // A newer term makes any node a follower (§5.1). The sender may be a candidate, so the leader
         // of that term is not known yet.
         if (self.rules.adopt_term)(&self.rule_view(from, &message)) {
+            if matches!(message.body, Body::RequestVote { .. }) {
+                self.note_candidate(from);
+            }
             self.become_follower(message.term, None, out);
         }
         // For CheckQuorum, only replies in this term show that the peer still follows this leader.
