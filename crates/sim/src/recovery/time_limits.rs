@@ -31,7 +31,10 @@ impl Recovery {
         let counters = &view.environment.counters;
         // The `UnderLoad` stage needs only one commit, so count only the entries up to the first one
         // in the leader's term, not the whole backlog.
-        let backlog_size = if stage == RecoveryStage::UnderLoad {
+        let backlog_size = if self.has_timed_out_on_slow_links(view) {
+            // Each of the many elections has added an entry, which would make every stage several times as long as the last.
+            0
+        } else if stage == RecoveryStage::UnderLoad {
             // What only followers apply in this stage must not extend it, or a stuck leader would never time out.
             let leader_applied_index =
                 view.leader().map_or(0, |leader| view.environment.observations[leader.slot()].last_applied);
@@ -44,6 +47,13 @@ impl Recovery {
             view.environment.backlog_size()
         };
         view.plan.settle_within.unwrap_or_else(|| default_stage_timeout(view, backlog_size))
+    }
+
+    /// Returns true if an earlier stage was excused, and a round trip still outlasts a timeout. A control run then decides.
+    fn has_timed_out_on_slow_links(&self, view: &ClusterView<'_>) -> bool {
+        self.control.needed.is_some()
+            && !self.control.has_good_timing()
+            && view.round_trip() >= view.plan.timing.election_timeout_min
     }
 }
 
