@@ -147,6 +147,13 @@ fn stall_under_a_node_that_keeps_winning_is_named() {
 }
 
 #[test]
+fn transfer_whose_only_running_recipient_is_its_target_has_no_effect() {
+    let timeline = r#"timeline: [{ at: "1s", do: { crash: { node: "n1" } } },
+        { at: "2s", do: { transfer: { node: ["n1", "n2"], to: "n2" } } }]"#;
+    assert_says(&output_of(&folder_with("own-target", timeline), "run a.json", 0), &["hand over to itself"]);
+}
+
+#[test]
 fn slow_clock_excuses_no_stall_in_which_nobody_wins() {
     let timeline = r#"timeline: [{ at: "1s", do: { drift: { node: "n1", rate: 0.3 } }, standing: true }]"#;
     let folder = folder_with("slow-clock", &format!("{WRITERS}, {timeline}"));

@@ -41,8 +41,9 @@ impl<S: System> World<S> {
         }
         match request {
             AdminRequest::Transfer(target) => {
+                let recipients = nodes & self.view().live_nodes();
                 let is_to_itself =
-                    nodes.is_power_of_two() && self.matching_nodes_and_count(*target).0 == nodes;
+                    recipients.is_power_of_two() && self.matching_nodes_and_count(*target).0 == recipients;
                 applied = applied.unless(is_to_itself, NoEffect::NoTransferTarget);
                 self.start_transfers(nodes, *target, key)?;
             }
