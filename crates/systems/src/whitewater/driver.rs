@@ -143,7 +143,8 @@ impl FaultyDriverState {
 
     /// Updates `disk_log` for a write that replaces all entries at and after index `first_index`.
     pub(super) fn replace_disk_suffix(&mut self, first_index: Index, entries: &[Entry]) {
-        self.disk_log.truncate(first_index as usize - 1);
+        // After an installed snapshot, the write may begin beyond the old log's end.
+        self.disk_log.resize(first_index as usize - 1, Entry { term: 0, command: None });
         self.disk_log.extend_from_slice(entries);
     }
 
