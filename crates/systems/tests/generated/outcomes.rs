@@ -6,6 +6,7 @@ use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::{Action, AdminRequest, TrafficAction};
 use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::admin_requests::AdminEvent;
+use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::internal::{ActionReport, ActionWait, NoEffect};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
@@ -95,6 +96,34 @@ impl Entry<'_> {
         self.run.verdict.trace[..end].iter().rfind(is_change).is_some_and(|record| record.what == begin)
     }
 
+    /// The end of an earlier, asynchronous fsync ends no wait. The node then handles no event until its next fsync ends.
+    fn is_still_blocked(&self, node: NodeId) -> bool {
+        use RecordKind::{Crashed, ElectionTimeout, Failed, Interval, Received, Requested, Synced, Syncing};
+        let (earlier, later) = self.run.verdict.trace.split_at(self.position);
+        let is_own = |record: &&Record| record.node == node;
+        let shows_activity = |record: &&Record| {
+            matches!(
+                record.what,
+                Received(_) | ElectionTimeout | Interval | Requested | Crashed | Syncing | Failed
+            )
+        };
+        let last = earlier.iter().filter(is_own).rfind(shows_activity);
+        let next = later.iter().filter(is_own).find(|record| shows_activity(record) || record.what == Synced);
+        last.is_some_and(|record| record.what == Syncing)
+            && next.is_none_or(|record| matches!(record.what, Synced | Failed | Crashed))
+    }
+
+    /// Under `capacity`, taking or restoring a snapshot takes time, so the rest of that step follows the entry.
+    fn is_busy_with_snapshot(&self, node: NodeId) -> bool {
+        let trace = &self.run.verdict.trace;
+        let ends_earlier_step = |record: &Record| {
+            record.node == node
+                && record.step <= trace[self.position].step
+                && matches!(record.event(), TraceEvent::WroteSnapshot { .. } | TraceEvent::Became { .. })
+        };
+        trace[self.position..].iter().any(ends_earlier_step)
+    }
+
     fn is_paused(&self, node: NodeId) -> bool {
         self.is_between(node, RecordKind::Paused, &[RecordKind::Resumed, RecordKind::Crashed])
     }
@@ -121,7 +150,8 @@ impl Entry<'_> {
         let is_election = |record: &Record| {
             self.report.nodes & record.node.bit() != 0
                 && self.is_own_event(record)
-                && acts_in(self.since(), record)
+                // A later action of the same instant may crash the node, which is recorded under its last step.
+                && acts_in(self.at_once(), record)
         };
         !self.at_once().iter().any(ends_wait) && self.at_once().iter().any(is_election)
     }
@@ -139,8 +169,11 @@ impl Entry<'_> {
         let is_queued = || {
             let ends = [RecordKind::Synced, RecordKind::Failed, Crashed];
             !self.report.waits.is_empty()
-                || nodes_in_mask(self.report.nodes)
-                    .any(|node| self.is_between(node, RecordKind::Syncing, &ends))
+                || nodes_in_mask(self.report.nodes).any(|node| {
+                    self.is_between(node, RecordKind::Syncing, &ends)
+                        || self.is_still_blocked(node)
+                        || self.is_busy_with_snapshot(node)
+                })
         };
         let mut own_events = self.since().iter().filter(|record| self.is_own_event(record));
         Some(match self.action {
