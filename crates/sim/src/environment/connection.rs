@@ -64,6 +64,11 @@ impl Connections {
         self.are_enabled() && sequence <= self.channels[self.channel_index(from, to)].delivered_or_lost_up_to
     }
 
+    /// When the last message that has been sent so far arrives. Later ones on its connection wait behind it.
+    pub(crate) fn last_arrival_time(&self) -> Nanos {
+        self.channels.iter().map(|channel| channel.last_arrival_time).max().unwrap_or(0)
+    }
+
     /// How `from` uses TCP, if it does and is connected to `to`.
     #[inline(never)]
     pub(super) fn transport(&self, from: NodeId, to: NodeId) -> Option<Transport> {

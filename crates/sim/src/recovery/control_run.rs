@@ -74,7 +74,11 @@ impl Recovery {
         let view = &cluster.view();
         assert!(view.environment.now >= self.deadline && !self.probes.is_active(), "{:?}", self.stage);
         let Some((reason, relief)) = self.find_excuse(view) else {
-            self.outcome = Some(RecoveryOutcome::Stalled);
+            if self.was_held_up_by_delayed_message(view) {
+                self.wait_for_connections(cluster);
+            } else {
+                self.outcome = Some(RecoveryOutcome::Stalled);
+            }
             return;
         };
         self.control.needed = self.control.needed.or(relief.map(|_| CheckVariant::Control));
@@ -91,7 +95,12 @@ impl Recovery {
 
     /// Ends the check after a probe has failed.
     pub(super) fn fail_probe(&mut self, view: &ClusterView<'_>) {
-        let Some((reason, relief)) = self.find_excuse(view) else {
+        // The stages before it may have passed without the blocked connection.
+        let blocked_connection = || {
+            self.was_held_up_by_delayed_message(view)
+                .then(|| ("a long delay blocked an ordered connection during a probe".to_owned(), None))
+        };
+        let Some((reason, relief)) = self.find_excuse(view).or_else(blocked_connection) else {
             self.outcome = Some(RecoveryOutcome::Stalled);
             return;
         };
@@ -117,6 +126,7 @@ impl Recovery {
             "{relief:?} is provided once"
         );
         self.control.relief = Some((relief, view.environment.now));
+        self.connections_clear_at = view.environment.connections.last_arrival_time();
         let (latency, backlog_time) = (
             good_latency(view),
             view.environment.mean_round_trip().saturating_add(view.max_queued_work_time()),

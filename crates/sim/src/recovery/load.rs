@@ -35,7 +35,9 @@ const MAX_THROTTLED_ENTRIES: Index = 16;
 const MAX_EVENTS_UNDER_LOAD: u64 = 200_000;
 
 const BACKLOG_REASON: &str = "the load built a long backlog, and nothing was committed";
-pub(super) const OVERLOADED_REASON: &str = "the cluster was overloaded, and committed nothing under load";
+const OVERLOADED_REASON: &str = "the cluster was overloaded, and committed nothing under load";
+pub(super) const STEP_LIMIT_REASON: &str =
+    "nothing was committed under load before the stage reached its limit on steps";
 
 /// What the simulator remembers about the load between its polls.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -105,6 +105,8 @@ pub(crate) struct Recovery {
     stage_start: At,
     /// The virtual time by which the cluster must pass the current stage.
     deadline: Nanos,
+    /// When the messages that were in flight as the faults ended stop blocking their ordered connections.
+    connections_clear_at: Nanos,
     /// How many stages were repeated for a leader without an entry of its own term.
     stage_repeat_count: u8,
     /// Where the leader's current series of no-op commits (entries without a client command) began.
@@ -132,6 +134,7 @@ impl Recovery {
         let terms = view.environment.processes.iter().map(|process| process.disk.hard_state().term);
         self.highest_term_at_start = terms.max().unwrap_or(0);
         self.probes.suspects = suspects;
+        self.connections_clear_at = view.environment.connections.last_arrival_time();
         // Begin the first stage before restarting nodes, because a restarted node takes a step immediately.
         if view.environment.capacity.is_limited {
             self.begin_capacity_check(cluster);

@@ -10,7 +10,7 @@
 use crate::recovery::Recovery;
 use crate::recovery::allowances::{Allowance, ELECTS_ON_DEMAND_REASON, SILENT_LEADER_REASON};
 use crate::recovery::controls::Controls;
-use crate::recovery::load::{LoadState, OVERLOADED_REASON, initial_load_state};
+use crate::recovery::load::{LoadState, STEP_LIMIT_REASON, initial_load_state};
 use crate::recovery::stage::RecoveryStage;
 use crate::view::ClusterView;
 use crate::view::delivery_times::MessageClass;
@@ -60,7 +60,7 @@ impl Recovery {
         self.poll_stage_after(cluster, delay);
     }
 
-    fn poll_stage_after(&mut self, cluster: &mut dyn Controls, delay: Nanos) {
+    pub(super) fn poll_stage_after(&mut self, cluster: &mut dyn Controls, delay: Nanos) {
         let view = &cluster.view();
         let time_left = self.deadline.saturating_sub(view.environment.now);
         // Poll no later than the deadline, and at least 1 ns from now so that virtual time advances.
@@ -134,7 +134,7 @@ impl Recovery {
         if self.exceeds_stage_event_budget(view)
             || is_still_overloaded && (is_past_deadline || self.allows(view, Allowance::LongQueue))
         {
-            self.passive_stages.inconclusive_reason = load.overload_reason.or(Some(OVERLOADED_REASON));
+            self.passive_stages.inconclusive_reason = load.overload_reason.or(Some(STEP_LIMIT_REASON));
             self.begin_idle_stage(cluster);
         } else if !self.allows(view, Allowance::NoLoad) || is_still_overloaded {
             self.poll_again_or_fail(cluster, is_past_deadline);

@@ -8,6 +8,7 @@
 
 use crate::active_faults::NodeFault;
 use crate::recovery::Recovery;
+use crate::recovery::controls::Controls;
 use crate::recovery::stage::RecoveryStage;
 use crate::view::ClusterView;
 use whitewater_check::types::Nanos;
@@ -47,6 +48,27 @@ impl Recovery {
             view.environment.backlog_size()
         };
         view.plan.settle_within.unwrap_or_else(|| default_stage_timeout(view, backlog_size))
+    }
+
+    /// Returns true if a delayed message has blocked an ordered connection for a good part of this stage, and the
+    /// cluster has not had a stage's time since.
+    pub(super) fn was_held_up_by_delayed_message(&self, view: &ClusterView<'_>) -> bool {
+        let limit = view.plan.settle_within.unwrap_or_else(|| default_stage_timeout(view, 0));
+        self.connections_clear_at > self.stage_start.time.saturating_add(view.election_timeouts_to_nanos(1))
+            && view.environment.now < self.connections_clear_at.saturating_add(limit)
+    }
+
+    /// Counts the time limit of the current stage from when the connections are clear.
+    pub(super) fn wait_for_connections(&mut self, cluster: &mut dyn Controls) {
+        let view = &cluster.view();
+        self.deadline = self.connections_clear_at.saturating_add(self.stage_timeout(view, self.stage));
+        assert!(self.deadline > view.environment.now, "the stage has had its time");
+        let (time_left, poll_interval) =
+            (self.deadline - view.environment.now, view.election_timeouts_to_nanos(1));
+        match self.test_write {
+            Some(_) => cluster.set_timer(time_left),
+            None => self.poll_stage_after(cluster, poll_interval),
+        }
     }
 
     /// Returns true if an earlier stage was excused, and a round trip still outlasts a timeout. A control run then decides.

@@ -299,3 +299,51 @@ fn limit_of_events_never_turns_a_failure_into_a_shorter_run() {
     }
     assert!(compared_count > 100, "{compared_count}");
 }
+
+/// On an ordered connection, everything waits behind a delayed message, also after the fault has ended.
+#[test]
+fn recovery_check_waits_for_connections_that_a_delayed_message_blocks() {
+    let slow_followers =
+        json!({ "at": "1100ms", "do": { "delay": { "from": "follower", "takes": "8s" } }, "standing": true });
+    let mut failures = Vec::new();
+    for takes in ["5s", "9s", "14s", "60s"] {
+        for action in [
+            json!({ "delay": { "takes": takes } }),
+            json!({ "delay": { "takes": takes, "to": "follower" } }),
+            json!({ "delay": { "takes": takes, "kind": "append_entries_reply" } }),
+            json!({ "straggle": { "takes": takes } }),
+        ] {
+            let fault = json!({ "at": "1s", "do": action, "for": "1s" });
+            for (key, value, timeline) in [
+                ("network", json!({ "in_order": true }), json!([fault])),
+                ("network", json!({ "in_order": true }), json!([fault, slow_followers])),
+                ("preset", json!("etcd"), json!([fault])),
+            ] {
+                let file = json!({
+                    "version": 1, "name": "blocked", "nodes": 3, "run_for": "4s", key: value,
+                    "clients": [{ "count": 1, "every": "200ms" }], "timeline": timeline,
+                });
+                let has_standing_fault = file["timeline"].get(1).is_some();
+                let is_wrong = |verdict: &Verdict| {
+                    verdict.stalled.is_some()
+                        || !has_standing_fault && verdict.settling != RecoveryOutcome::Settled
+                };
+                let failure = runs(&file, 1..=3).find(is_wrong);
+                failures.extend(failure.map(|verdict| format!("seed {}: {file}", verdict.seed)));
+            }
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+#[test]
+fn blocked_connection_excuses_no_bug() {
+    let file = json!({
+        "version": 1, "name": "blocked", "nodes": 3, "run_for": "4s", "network": { "in_order": true },
+        "system": { "whitewater": { "bug": "next-index-stuck" } }, "clients": [{ "count": 2, "every": "100ms" }],
+        "timeline": [{ "at": "1s", "do": { "delay": { "takes": "20s" } }, "for": "1s" }],
+    });
+    let verdicts = Vec::from_iter(runs(&file, 1..=10));
+    assert!(verdicts.iter().any(|verdict| verdict.stalled.is_some()));
+    assert_eq!(verdicts.iter().find_map(Verdict::liveness_skip_reason), None);
+}
