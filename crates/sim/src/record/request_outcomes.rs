@@ -17,6 +17,8 @@ pub(crate) struct TransferRequest {
     recipient: NodeId,
     target: NodeId,
     pub requested_at: Nanos,
+    /// Whether the recipient has handled the request before the next election. A paused node has not.
+    was_received: bool,
     pub refused: bool,
     pub aborted: bool,
     /// The next node to become leader, and when it did.
@@ -40,7 +42,7 @@ impl TransferRequest {
     pub(crate) fn outcome(&self, max_election_timeout: Nanos, now: Nanos) -> TransferOutcome {
         let is_in_time = |time: Nanos| !self.refused && time <= self.deadline(max_election_timeout);
         match self.next_election {
-            Some((winner, time)) if winner == self.target && is_in_time(time) => {
+            Some((winner, time)) if self.was_received && winner == self.target && is_in_time(time) => {
                 TransferOutcome::Succeeded(time)
             }
             None if !self.aborted && is_in_time(now) => TransferOutcome::Pending,
@@ -150,10 +152,23 @@ impl AdminRequestLog {
             recipient,
             target,
             requested_at,
+            was_received: false,
             refused: false,
             aborted: false,
             next_election: None,
         });
+    }
+
+    /// Records that `recipient` handles a request to transfer leadership to `target`.
+    pub(crate) fn record_transfer_received(&mut self, recipient: NodeId, target: NodeId) {
+        // Search from the end, because a crash may have discarded earlier requests.
+        let open_transfers = &mut self.transfers[self.finalized_transfer_count..];
+        if let Some(transfer) = open_transfers
+            .iter_mut()
+            .rfind(|it| (it.recipient, it.target) == (recipient, target) && !it.was_received)
+        {
+            transfer.was_received = true;
+        }
     }
 
     /// Records that a membership change is sent to `node`. Only a refusal of the first attempt counts,

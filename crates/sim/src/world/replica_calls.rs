@@ -31,6 +31,7 @@ impl<S: System> World<S> {
     /// Delivers a leadership transfer request.
     pub(crate) fn deliver_transfer_request(&mut self, at: At, to: NodeId) {
         self.environment.record_transfer_request(at, to);
+        self.admin_requests.record_transfer_received(at.node, to);
         self.call_replica(at.node, |replica, effects| replica.transfer(to, effects));
     }
 
