@@ -88,13 +88,25 @@ pub enum DiskReplacementWait {
     Rejoin,
 }
 
+/// What keeps a node from handling its inbox.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum InboxObstacle {
+    /// The node is paused.
+    Pause,
+    /// The node waits for an fsync of a stalled disk.
+    StalledDisk,
+}
+
 /// What an action waited for on one node, after it had run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ActionWait {
-    /// Its event was queued, because the node was paused.
-    Paused,
-    /// Its event was queued, because the node waited for a stalled disk.
-    StalledDisk,
+    /// Its event was queued.
+    Inbox {
+        /// Why the node could not handle the event.
+        obstacle: InboxObstacle,
+        /// Whether the node crashed, or the run ended, before the obstacle did.
+        is_in_vain: bool,
+    },
     /// A `stop` waited for another leader, until this time.
     Handover(Nanos),
     /// A `replace_disk` waited last for this, until it wiped the disk at this time or for good.
@@ -164,6 +176,8 @@ pub struct ActionReports {
     pub recovery_crashes: u64,
     /// At most one for each node, because a later one makes the earlier one stale.
     pub(crate) queued_timeouts: Vec<QueuedTimeout>,
+    /// The entries of the timeline whose events wait in the inbox of a node.
+    open_waits: Vec<(usize, NodeId, InboxObstacle)>,
     /// The faults that had an effect.
     pub(crate) faults_by_kind: [u32; Family::COUNT],
 }
@@ -210,6 +224,30 @@ impl ActionReports {
             waits.retain(|(other, _)| *other != node);
             waits.push((node, wait));
         }
+    }
+
+    /// Records that the event of an entry waits in the inbox of `node`.
+    pub(crate) fn begin_inbox_wait(&mut self, index: usize, node: NodeId, obstacle: InboxObstacle) {
+        self.record_wait(Origin::Timeline(index), node, ActionWait::Inbox { obstacle, is_in_vain: true });
+        self.open_waits.push((index, node, obstacle));
+    }
+
+    pub(crate) fn end_inbox_waits(&mut self, node: NodeId, obstacle: InboxObstacle) {
+        while let Some(position) =
+            self.open_waits.iter().position(|wait| (wait.1, wait.2) == (node, obstacle))
+        {
+            let (index, ..) = self.open_waits.swap_remove(position);
+            self.record_wait(
+                Origin::Timeline(index),
+                node,
+                ActionWait::Inbox { obstacle, is_in_vain: false },
+            );
+        }
+    }
+
+    /// Records that a crash has emptied the inbox of `node`.
+    pub(crate) fn abandon_inbox_waits(&mut self, node: NodeId) {
+        self.open_waits.retain(|(_, other, _)| *other != node);
     }
 
     pub(crate) fn record_no_effect(&mut self, origin: Origin, reason: NoEffect) {

@@ -1,6 +1,8 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
-pub use crate::action_reports::{ActionReport, ActionReports, ActionWait, DiskReplacementWait, NoEffect};
+pub use crate::action_reports::{
+    ActionReport, ActionReports, ActionWait, DiskReplacementWait, InboxObstacle, NoEffect,
+};
 pub use crate::capacity::series::CapacitySample;
 pub use crate::measures::bounds::{bound_key, check_measure_bound, has_value_beyond};
 pub use crate::net::tcp::Transport;

@@ -356,6 +356,38 @@ fn overview_says_what_an_entry_waited_for() {
 }
 
 #[test]
+fn action_that_its_node_never_handles_has_waited_in_vain() {
+    let crash = r#", for: "1s" }, { at: "1500ms", do: { crash: { node: "n2" } }, for: "100ms" }"#;
+    for (obstacle, remark) in [("pause", "n2 to resume"), ("stall_disk", "n2's stalled disk")] {
+        for ending in [", standing: true }", crash] {
+            let fields = format!(
+                r#"{WRITERS}, timeline: [{{ at: "0s", do: {{ timeout: {{ node: "n1" }} }} }},
+                    {{ at: "1200ms", do: {{ snapshot: {{ node: "n2" }} }} }},
+                    {{ at: "1s", do: {{ {obstacle}: {{ node: "n2" }} }} {ending}]"#
+            );
+            let text = output_of(&folder_with("in-vain", &fields), "run a.json -v", 0);
+            assert_says(&text, &[&format!("(waited in vain for {remark})")]);
+        }
+    }
+}
+
+#[test]
+fn election_completes_no_transfer_that_the_leader_has_not_received() {
+    for ending in ["standing: true", "for: '1s'"] {
+        // One of the two targets wins the election.
+        for target in ["n2", "n3"] {
+            let fields = format!(
+                r#"timeline: [{{ at: "0s", do: {{ timeout: {{ node: "n1" }} }} }},
+                    {{ at: "1s", do: {{ pause: {{ node: "n1" }} }}, {ending} }},
+                    {{ at: "1050ms", do: {{ transfer: {{ node: "n1", to: "{target}" }} }}, id: "t" }}],
+                expect: [{{ never: "completed(t)" }}]"#
+            );
+            output_of(&folder_with("unreceived-transfer", &fields), "fuzz a.json --seeds 5", 0);
+        }
+    }
+}
+
+#[test]
 fn capsule_keeps_its_heading_although_its_run_violates_more() {
     let folder = folder_with("heading", WRITERS);
     output_of(&folder, "fuzz a.json --seed 1 --no-shrink --bug half-is-a-majority-of-copies", 1);

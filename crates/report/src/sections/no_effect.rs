@@ -95,11 +95,11 @@ fn explain(action: &IdleAction, plan: &Plan) -> Option<String> {
         NoEffect::TooLate => "`run_for` ended before it had clogged a node; start it earlier",
         NoEffect::NoLink => "a cluster of one node has no links; raise `nodes`",
         NoEffect::NoTimer => {
-            "the node had no such timer; `timeout` needs a follower, and `heartbeat` a leader"
+            "the node had no such timer; `timeout` needs a follower, and `heartbeat` a leader that is not blocked"
         }
         NoEffect::NoElection => {
-            "the node started no election; it may be no voter, have heard from a leader first, or wait for a lease to \
-             end, as after its start; change the time or the node"
+            "the node started no election; perhaps it is not a voter, stayed blocked, heard from a leader first, or \
+             had to wait out a lease, as it does after starting; change the time or the node"
         }
         NoEffect::UnsupportedChange => "the system declares that it cannot make this change; request another",
         NoEffect::NoVoters => "it would leave the cluster without voters; add one first",
@@ -111,7 +111,7 @@ fn explain(action: &IdleAction, plan: &Plan) -> Option<String> {
         NoEffect::UnsafeSwap => "the node was not safely removed; use `replace_disk`",
         NoEffect::NoEarlierRequest => "the client had no request to repeat; send one before `again`",
         NoEffect::NoChaos => "`quiet` suspends only `chaos`, and there is none; remove it",
-        NoEffect::NodeDown => "the node was down anyway; change the time or the node",
+        NoEffect::NodeDown => "the node was down; change the time or the node",
         NoEffect::NoTarget => {
             "no node, link or message fitted when it was due; change its target or its trigger"
         }

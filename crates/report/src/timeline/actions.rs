@@ -11,7 +11,9 @@ use whitewater_scenario::text::node_ranges;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::expectations::format_duration;
-use whitewater_sim::internal::{ActionReport, ActionWait, DiskReplacementWait, SeenMessage, Sighting};
+use whitewater_sim::internal::{
+    ActionReport, ActionWait, DiskReplacementWait, InboxObstacle, SeenMessage, Sighting,
+};
 use whitewater_sim::trace::{Record, RecordKind};
 
 /// Describes the timeline action with the 1-based `action_number`: its effect, target nodes, duration and
@@ -78,8 +80,13 @@ pub(crate) fn outcome_suffix(report: &ActionReport, time: Nanos) -> String {
 
 fn describe_wait(node: NodeId, wait: ActionWait) -> String {
     match wait {
-        ActionWait::Paused => format!("waited for {node} to resume"),
-        ActionWait::StalledDisk => format!("waited for {node}'s stalled disk"),
+        ActionWait::Inbox { obstacle, is_in_vain } => {
+            let waited = if is_in_vain { "waited in vain" } else { "waited" };
+            match obstacle {
+                InboxObstacle::Pause => format!("{waited} for {node} to resume"),
+                InboxObstacle::StalledDisk => format!("{waited} for {node}'s stalled disk"),
+            }
+        }
         ActionWait::Handover(end) => format!("{node} waited until {} for another leader", format_time(end)),
         ActionWait::Replacement(obstacle, end) => {
             let obstacle = match obstacle {

@@ -7,7 +7,7 @@ use whitewater_scenario::plan::{Action, AdminRequest, TrafficAction};
 use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::internal::{ActionReport, ActionWait, NoEffect};
+use whitewater_sim::internal::{ActionReport, ActionWait, InboxObstacle, NoEffect};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
 /// An entry that has run.
@@ -128,6 +128,12 @@ impl Entry<'_> {
         self.is_between(node, RecordKind::Paused, &[RecordKind::Resumed, RecordKind::Crashed])
     }
 
+    /// Returns true if the node has a record of this kind after the entry, and before its next crash.
+    fn precedes_crash(&self, node: NodeId, kind: RecordKind) -> bool {
+        let later = self.run.verdict.trace[self.position..].iter().filter(|record| record.node == node);
+        later.take_while(|record| record.what != RecordKind::Crashed).any(|record| record.what == kind)
+    }
+
     /// Returns true if `record` begins a step in which a node handles an action like this one.
     fn is_own_event(&self, record: &Record) -> bool {
         let admin_event = AdminEvent::from_record(record);
@@ -227,9 +233,12 @@ impl Entry<'_> {
         };
         let wipe = RecordKind::Disk(DiskState::Wiped);
         match (wait, self.action) {
-            (Some(ActionWait::Paused), _) => self.is_paused(node),
-            (Some(ActionWait::StalledDisk), _) => {
+            (Some(ActionWait::Inbox { obstacle: InboxObstacle::Pause, is_in_vain }), _) => {
+                self.is_paused(node) && is_in_vain != self.precedes_crash(node, RecordKind::Resumed)
+            }
+            (Some(ActionWait::Inbox { obstacle: InboxObstacle::StalledDisk, is_in_vain }), _) => {
                 self.is_between(node, RecordKind::Syncing, &[RecordKind::Synced, RecordKind::Crashed])
+                    && (is_in_vain || self.precedes_crash(node, RecordKind::Disk(DiskState::Works)))
             }
             (Some(ActionWait::Handover(end)), _) => {
                 end > self.time && is_recorded_at(RecordKind::Crashed, end)

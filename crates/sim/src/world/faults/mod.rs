@@ -19,7 +19,7 @@ pub(crate) mod targets;
 pub(crate) mod timeline;
 pub(crate) mod traffic;
 
-use crate::action_reports::{ActionWait, NoEffect, Origin};
+use crate::action_reports::{InboxObstacle, NoEffect, Origin};
 use crate::active_faults::{ActiveFault, Fault, FaultKind, NodeFault};
 use crate::net::network::{
     bridge_reachability, isolation_reachability, partition_reachability, ring_reachability,
@@ -99,7 +99,9 @@ impl<S: System> World<S> {
             report.nodes = nodes;
             report.message_count = applied.message_count;
             report.continuing = continuing;
-            report.waits = waits;
+            for (node, obstacle) in waits {
+                self.environment.action_reports.begin_inbox_wait(index, node, obstacle);
+            }
             for replacement in &mut self.admin_requests.disk_replacements[earlier_replacements..] {
                 replacement.entry = Some(index);
             }
@@ -133,7 +135,7 @@ impl<S: System> World<S> {
     }
 
     /// The faults that keep `nodes` from handling the event that `action` gives them, if it gives them one.
-    fn inbox_waits(&self, action: &Action, nodes: u64) -> Vec<(NodeId, ActionWait)> {
+    fn inbox_waits(&self, action: &Action, nodes: u64) -> Vec<(NodeId, InboxObstacle)> {
         use AdminRequest::{Members, Snapshot, Transfer};
         let is_event = matches!(
             action,
@@ -146,10 +148,10 @@ impl<S: System> World<S> {
         let wait_of = |node: NodeId| {
             let process = &self.environment.processes[node.slot()];
             if process.is_up && process.is_paused {
-                Some((node, ActionWait::Paused))
+                Some((node, InboxObstacle::Pause))
             } else {
                 (process.is_blocked_on_sync && process.disk.is_stalled)
-                    .then_some((node, ActionWait::StalledDisk))
+                    .then_some((node, InboxObstacle::StalledDisk))
             }
         };
         nodes_in_mask(nodes).filter(|_| is_event).filter_map(wait_of).collect()

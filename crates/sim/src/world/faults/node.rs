@@ -2,6 +2,7 @@
 //!
 //! Other modules decide which fault happens, when, and for how long.
 
+use crate::action_reports::InboxObstacle;
 use crate::active_faults::NodeFault;
 use crate::contract_types::{LeaseStatus, TimerId};
 use crate::environment::Environment;
@@ -128,6 +129,7 @@ impl<S: System> World<S> {
             }
         }
         process.clear_volatile_state();
+        environment.action_reports.abandon_inbox_waits(node);
         environment.state_machines.reset_node(node);
         environment.changed_condition_inputs = StateDependencies::ALL;
         let log_entry_count = environment.observations[node.slot()].last_index;
@@ -182,6 +184,7 @@ impl<S: System> World<S> {
             world.environment.checks.on_wake_up(node);
             world.environment.note_fault_end(FaultKey::Pause(node));
             world.environment.metrics.on_resume(node);
+            world.environment.action_reports.end_inbox_waits(node, InboxObstacle::Pause);
             world.environment.trace_node_event(node, RecordKind::Resumed, RecordDetail::default());
             // A paused leader could not hear from its peers, so its step-down timeout starts again.
             world.monitors.step_down.on_resume(world.environment.current_step_of(node));
@@ -345,6 +348,7 @@ impl<S: System> World<S> {
         let (stalled_syncs, incarnation) =
             (std::mem::take(&mut process.disk.stalled_sync_count), process.incarnation);
         self.environment.note_fault_end(FaultKey::DiskStall(node));
+        self.environment.action_reports.end_inbox_waits(node, InboxObstacle::StalledDisk);
         self.environment.trace_disk_state(node, DiskState::Works);
         self.environment.checks.on_wake_up(node);
         for _ in 0..stalled_syncs {
