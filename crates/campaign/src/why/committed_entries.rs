@@ -136,14 +136,9 @@ impl Explainer<'_> {
             && !self.is_old_term_commit_safe(node, time_point, pos);
         let entry_text = format_entry(index, entry);
         let members = self.config_for_commit(node, index, time_point, replica_mask);
-        let tally_label = self.tally_label(&acks_through_index, index, entry, time_point);
-        let tally_text = self.describe_quorum_tally(
-            QuorumKind::Commit,
-            tally_label,
-            (node, time_point),
-            members,
-            replica_mask,
-        );
+        // These are not all the replicas: a node whose ack is lost or on its way has the entry too.
+        let tally_text =
+            self.describe_quorum_tally(QuorumKind::Commit, "acks", (node, time_point), members, replica_mask);
         self.explain_quorum_config(QuorumKind::Commit, node, time_point, members, replica_mask);
         let can_count_acks = self.are_acks_observable() || !self.may_have_received_ack(node, time_point);
         if !can_count_acks {
@@ -159,7 +154,8 @@ impl Explainer<'_> {
             let text = (
                 LineTopic::Commit,
                 format!(
-                    "{node} commits {entry_text} in term {term} by counting {tally_label} ({})",
+                    "{node} commits {entry_text} in term {term} by counting {} ({})",
+                    self.tally_label(&acks_through_index, index, entry, time_point),
                     format_node_list(replica_mask)
                 ),
             );
@@ -546,7 +542,7 @@ impl Explainer<'_> {
                     format_entry(index, entry),
                     self.describe_quorum_tally(
                         QuorumKind::Commit,
-                        "replicas",
+                        "acks",
                         (node, time_point),
                         members,
                         replica_mask & !node.bit()

@@ -145,7 +145,7 @@ impl Explainer<'_> {
         } else {
             let quorum_count_text = self.describe_quorum_tally(
                 QuorumKind::Commit,
-                "replicas",
+                "acks",
                 (node, time_point),
                 members,
                 acked_peer_mask | node.bit(),

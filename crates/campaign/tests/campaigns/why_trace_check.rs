@@ -31,10 +31,6 @@ const PATTERN_CHECKS: &[PatternCheck] = &[
         matched.step_has_record(|record| record.term == matched.captured_number(0) && !is_receive(record))
     }),
     ("(votes: *", |matched| matched.captured_nodes(0) == matched.acknowledging_nodes("RequestVote reply", 0)),
-    ("commits entry # in term # (replicas: *", |matched| {
-        matched.captured_nodes(2)
-            == matched.acknowledging_nodes("AppendEntries reply", matched.captured_number(0))
-    }),
     ("commits entry # in term # (acks: *", |matched| {
         matched.captured_nodes(2)
             == matched.acknowledging_nodes("AppendEntries reply", matched.captured_number(0))
@@ -49,7 +45,7 @@ const PATTERN_CHECKS: &[PatternCheck] = &[
         matched.captured_nodes(2) == matched.acknowledging_nodes("RequestVote reply", 0)
             && matched.captured_nodes(2).len() == matched.captured_number(0) as usize
     }),
-    ("entry # (term #) with only # of # replicas (*", |matched| {
+    ("entry # (term #) with only # of # acks (*", |matched| {
         matched.captured_nodes(4)
             == matched.acknowledging_nodes("AppendEntries reply", matched.captured_number(0))
             && matched.captured_nodes(4).len() == matched.captured_number(2) as usize
@@ -61,7 +57,7 @@ const PATTERN_CHECKS: &[PatternCheck] = &[
                 && record.a < matched.captured_number(1)
         })
     }),
-    ("including entry # (term #), in term # (replicas: *", |matched| {
+    ("including entry # (term #), in term # (acks: *", |matched| {
         matched.captured_nodes(3)
             == matched.acknowledging_nodes("AppendEntries reply", matched.captured_number(0))
     }),
