@@ -347,3 +347,23 @@ fn blocked_connection_excuses_no_bug() {
     assert!(verdicts.iter().any(|verdict| verdict.stalled.is_some()));
     assert_eq!(verdicts.iter().find_map(Verdict::liveness_skip_reason), None);
 }
+
+/// The leader's own connections are clear, so the stages pass. The target of the repeated transfer gets too few votes.
+#[test]
+fn probe_that_a_blocked_connection_defeats_is_excused_by_name() {
+    let followers = ["n2", "n3", "n4", "n5"];
+    let delay = json!({ "delay": { "from": followers, "to": followers, "takes": "20s" } });
+    let file = json!({
+        "version": 1, "name": "blocked", "nodes": 5, "run_for": "4s", "network": { "in_order": true },
+        "clients": [{ "count": 1, "every": "200ms" }],
+        "timeline": [
+            { "at": "1ms", "do": { "timeout": { "node": "n1" } } },
+            { "at": "1s", "do": delay, "for": "2s" },
+            { "at": "1500ms", "do": { "transfer": { "to": "n2" } } },
+        ],
+    });
+    let verdicts = Vec::from_iter(runs(&file, 1..=20));
+    assert!(verdicts.iter().all(|verdict| verdict.failures().next().is_none()));
+    let mut reasons = verdicts.iter().filter_map(Verdict::liveness_skip_reason);
+    assert!(reasons.any(|reason| reason.contains("blocked an ordered connection during a probe")));
+}
