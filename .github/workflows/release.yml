@@ -43,7 +43,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version: "3.15"
       - name: Build
         # `whitewater init` tells new crates where Whitewater comes from, so the command has to know its repository.
         run: |

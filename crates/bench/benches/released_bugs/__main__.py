@@ -3,9 +3,9 @@
 import argparse
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
-import tomllib
 from build import build
 from record import Bug, Trials, render
 from trial import Trial, run_trial

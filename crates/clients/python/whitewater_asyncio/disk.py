@@ -12,10 +12,10 @@ import shutil
 import time
 from collections.abc import Iterator, MutableMapping
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any
 
 _PAGE = 4096
-Changes = dict[tuple[str, str], Optional[list[bytes]]]
+Changes = dict[tuple[str, str], list[bytes] | None]
 """The pages of each "value", "file", "folder" or file's "time" that has changed, by kind and name. None is a deletion."""
 
 

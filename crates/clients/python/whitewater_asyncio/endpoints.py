@@ -6,7 +6,6 @@ import asyncio
 import errno
 import inspect
 import socket
-import sys
 from collections.abc import Callable
 from functools import cache, partial
 from typing import Any
@@ -39,7 +38,7 @@ class Datagrams(asyncio.DatagramTransport):
         if self._remote and addr is not None and (type(addr) is not tuple or normal(addr) != normal(self._remote)):
             raise ValueError(f"Invalid address: must be None or {self._remote}")
         address, node = addr or self._remote, self._network.node
-        if self._is_closed or (not data and sys.version_info < (3, 13)):
+        if self._is_closed:
             return
         if not (isinstance(address, tuple) and len(address) >= 2 and isinstance(address[1], int)):
             # To asyncio, an error of the socket other than an OSError is fatal.

@@ -240,23 +240,18 @@ def _check_file_event(node: AsyncioNode, event: str, arguments: tuple[Any, ...])
 
 
 def _order_awaitables() -> None:
-    """These functions put coroutines in a set before they start them, and so in the order of their addresses."""
+    """`as_completed` puts coroutines in a set before it starts them, and so in the order of their addresses."""
+    real: Any = asyncio.as_completed
 
-    def in_order(real: Any) -> Callable[..., Any]:
-        def call(fs: Iterable[Any], **options: Any) -> Any:
-            # The real function refuses these.
-            if asyncio.isfuture(fs) or asyncio.iscoroutine(fs):
-                return real(fs, **options)
-            return real([asyncio.ensure_future(awaitable) for awaitable in fs], **options)
+    def in_order(fs: Iterable[Any], **options: Any) -> Any:
+        # The real function refuses these.
+        if asyncio.isfuture(fs) or asyncio.iscoroutine(fs):
+            return real(fs, **options)
+        return real([asyncio.ensure_future(awaitable) for awaitable in fs], **options)
 
-        return call
-
-    # Since Python 3.11, `wait` refuses coroutines.
-    for name in ("as_completed", "wait") if sys.version_info < (3, 11) else ("as_completed",):
-        real = getattr(asyncio, name)
-        for module in list(sys.modules.values()):
-            if getattr(module, "__dict__", {}).get(name) is real:
-                _patch(module, name, in_order(real))
+    for module in list(sys.modules.values()):
+        if getattr(module, "__dict__", {}).get("as_completed") is real:
+            _patch(module, "as_completed", in_order)
 
 
 def _shorten_sqlite_logs() -> None:

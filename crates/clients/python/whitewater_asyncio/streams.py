@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import errno
 import socket
-import sys
 from collections.abc import Callable
 from functools import partial
 from types import SimpleNamespace
@@ -348,7 +347,7 @@ class Server:
             del self._network.endpoints["tcp", self._address[1]]
             self._is_serving = False
             self._closed.set()
-            if not self.connections or sys.version_info < (3, 12, 1):
+            if not self.connections:
                 self._finished.set()
 
     async def __aenter__(self) -> Any:

@@ -12,13 +12,13 @@ from dataclasses import dataclass
 from functools import cache, partial
 from math import inf
 from queue import SimpleQueue
-from typing import TYPE_CHECKING, Any, Optional
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from .node import AsyncioNode
     from .state import Persistent
 
-Outcome = tuple[Any, Optional[BaseException]]
+Outcome = tuple[Any, BaseException | None]
 
 # The default size of a pool depends on the machine, and is at least this. A run must not, so such a pool never queues.
 _MIN_DEFAULT_THREADS = 5
@@ -177,7 +177,7 @@ class Threads:
 
     def _worker_of(self, executor: object, thread: int) -> tuple[_Worker, BaseException | None]:
         """An initializer usually fills a `threading.local`, which other nodes must not see, so it gets its own thread."""
-        # Since Python 3.14, a context object has the initializer.
+        # A pool of threads keeps its initializer in a context object, and a pool of processes keeps it itself.
         create_context = getattr(executor, "_create_worker_context", None)
         owner, prefix = (create_context(), "") if create_context else (executor, "_")
         initializer = getattr(owner, f"{prefix}initializer", None)

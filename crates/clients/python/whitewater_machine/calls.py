@@ -73,7 +73,7 @@ class Runner:
     def __init__(self) -> None:
         self._loop: AbstractEventLoop | None = None
         if "asyncio" in sys.modules:
-            # In Python 3.9, a lock or a queue belongs to the loop that is current when it is created.
+            # A machine's constructor may ask for the current loop, and asyncio does not create one.
             self._event_loop()
 
     def finish(self, value: Any) -> Any:

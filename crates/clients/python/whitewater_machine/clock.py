@@ -10,7 +10,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable
-from datetime import date, datetime, timezone, tzinfo
+from datetime import UTC, date, datetime, tzinfo
 from typing import Any
 
 from .patching import Substitute, replace_everywhere, set_class_method
@@ -106,7 +106,7 @@ class Clock:
             return cls.fromtimestamp(self._seconds(), tz)
 
         def utcnow(cls: type[datetime]) -> datetime:
-            return now(cls, timezone.utc).replace(tzinfo=None)
+            return now(cls, UTC).replace(tzinfo=None)
 
         def today(cls: type[date]) -> date:
             return cls.fromtimestamp(self._seconds())

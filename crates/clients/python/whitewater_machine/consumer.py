@@ -4,17 +4,15 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable
-from typing import Any, TypeVar
+from typing import Any
 
 from . import server
 from .host import Definition
 from .plain import check_functions, constructor, default_name, names
 from .randomness import Random
 
-M = TypeVar("M")
 
-
-def serve_consumer(
+def serve_consumer[M](
     new: Callable[..., M],
     command: Callable[[Random, M], object],
     *,

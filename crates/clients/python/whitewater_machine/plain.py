@@ -8,7 +8,7 @@ import inspect
 import os
 import sys
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Any, TypeVar
+from typing import Any
 
 from . import server
 from .calls import required_parameters, with_entry
@@ -17,10 +17,8 @@ from .errors import UsageError
 from .host import Definition, Message
 from .randomness import Random
 
-M = TypeVar("M")
 
-
-def serve(
+def serve[M](
     new: Callable[..., M | Awaitable[M]],
     command: Callable[[Random, M], object],
     *,

@@ -19,7 +19,7 @@ class _Debugger(Pdb):
         return package in (__package__, "whitewater_testing", "pysyncobj") or is_standard_library(package)
 
     def set_stepinstr(self) -> None:
-        # Since Python 3.13, `set_trace` would otherwise stop in this file, where the user's names are unknown.
+        # `set_trace` would otherwise stop in this file, where the user's names are unknown.
         self.set_step()
 
     def set_quit(self) -> None:

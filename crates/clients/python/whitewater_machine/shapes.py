@@ -14,14 +14,13 @@ import dis
 import enum
 import functools
 import math
-import os
 import re
 import sys
 import types
 import zlib
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 from urllib.parse import quote_from_bytes
 
@@ -115,14 +114,8 @@ def _package(kind: type) -> str:
     return str(kind.__module__).partition(".")[0]
 
 
-@functools.cache
 def is_standard_library(package: str) -> bool:
-    if names := getattr(sys, "stdlib_module_names", None):
-        return package in names
-    # Python 3.9 has no list. Installed packages can be below the same folder.
-    file = str(getattr(sys.modules.get(package), "__file__", ""))
-    folders = (os.path.dirname(os.__file__), os.path.join(sys.base_exec_prefix, "DLLs"))
-    return package in sys.builtin_module_names or (file.startswith(folders) and "-packages" not in file)
+    return package in sys.stdlib_module_names
 
 
 def _is_known(kind: type) -> bool:
@@ -294,7 +287,7 @@ def _enum(value: enum.Enum) -> Any:
 def _datetime(value: datetime) -> str:
     # A snapshot may keep the instant but not the zone. The first and last years may not convert.
     convert = value.utcoffset() is not None and 1 < value.year < 9999
-    return f"<datetime {value.astimezone(timezone.utc) if convert else value}>"
+    return f"<datetime {value.astimezone(UTC) if convert else value}>"
 
 
 def _tagged(tag: str) -> Callable[[object], str]:

@@ -27,14 +27,14 @@ def outcomes(lines):
 
 
 class Differential(unittest.TestCase):
-    def compare(self, python):
+    def test_outcomes(self):
         real = outcomes("".join(
-            subprocess.run([python, PROGRAMS, "real"], capture_output=True, text=True, check=True).stdout
+            subprocess.run([sys.executable, PROGRAMS, "real"], capture_output=True, text=True, check=True).stdout
             for _ in range(2)
         ))
         with tempfile.TemporaryDirectory() as folder:
             Path(folder, "a.json").write_text(json.dumps(SCENARIO))
-            program = shlex.join([python, PROGRAMS, "kit", f"{folder}/outcomes"])
+            program = shlex.join([sys.executable, PROGRAMS, "kit", f"{folder}/outcomes"])
             command = [os.environ["WHITEWATER"], "run", "a.json", "--seeds", "20", "-j", "1", "--program", program]
             result = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
             self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
@@ -48,10 +48,3 @@ class Differential(unittest.TestCase):
                     self.assertGreater(len(possible), 1)
                 else:
                     self.assertEqual(real[name], possible)
-
-    def test_this_python(self):
-        self.compare(sys.executable)
-
-    @unittest.skipUnless(os.path.exists(os.environ.get("OLDEST_PYTHON", "")), "OLDEST_PYTHON names no interpreter")
-    def test_oldest_python(self):
-        self.compare(os.environ["OLDEST_PYTHON"])

@@ -19,7 +19,7 @@ import threading
 import unittest
 from collections import Counter, OrderedDict, defaultdict, deque
 from dataclasses import dataclass, field
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
 from pathlib import Path
 from types import SimpleNamespace as Box
@@ -30,7 +30,7 @@ from whitewater_machine import Env, commands, server
 from whitewater_machine.dump import Dumper, TooLarge
 from whitewater_machine.errors import UsageError
 
-NOON = datetime(2025, 1, 1, 12, tzinfo=timezone.utc)
+NOON = datetime(2025, 1, 1, 12, tzinfo=UTC)
 
 
 class Colour(enum.Enum):
