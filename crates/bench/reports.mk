@@ -10,7 +10,7 @@ mutants: ## test mechanical mutants of the C example and of etcd's raft, and wri
 	cargo build --release --package whitewater-cli
 	python3 crates/bench/benches/mutants $(TARGET)/release/whitewater --report reports/mutants.md
 	python3 crates/bench/benches/etcd_mutants $(TARGET)/release/whitewater --report reports/etcd-mutants.md
-released-bugs: ## test earlier releases of other libraries, and write the report; needs Python 3.11, Go and three CPU hours
+released-bugs: ## test earlier releases of other libraries, and write the report; needs Python, Go and three CPU hours
 	cargo build --release --package whitewater-cli
 	python3 crates/bench/benches/released_bugs $(TARGET)/release/whitewater $(TARGET)/released-bugs --report reports/released-bugs.md
 samples: ## the sample pages and exports
@@ -45,7 +45,7 @@ bench-grid: ## compare the node with earlier ones on a grid of links and loads, 
 bench-commands: ## measure shrinking and external programs, and write the report; needs Python, Go, Java and cc
 	cargo build --profile dist --package whitewater-cli
 	python3 crates/bench/benches/commands.py $(TARGET)/dist/whitewater --report reports/shrinking.md
-bench-machines: ## measure the speed of state machine tests, and write the report; needs Python and Go 1.21 or later
+bench-machines: ## measure the speed of state machine tests, and write the report; needs Python and Go
 	cargo build --profile dist --package whitewater-cli
 	python3 crates/bench/benches/machines.py $(TARGET)/dist/whitewater >reports/state-machines.md
 bench-stores: ## measure log store tests on the example's log, and write the report

@@ -15,7 +15,7 @@ fn main() {
         let object_file = out_dir.join(file_stem).with_extension("o");
         let mut compiler = Command::new("cc");
         compiler
-            .args(["-std=c11", "-O2", "-g", "-Wall", "-Wextra", "-pthread", "-c", "-o"])
+            .args(["-std=c23", "-O2", "-g", "-Wall", "-Wextra", "-pthread", "-c", "-o"])
             .arg(&object_file);
         let install_hint = "check that libraft is installed. On Debian: apt-get install libraft-dev";
         run_or_panic(compiler.arg(format!("src/{file_stem}.c")), install_hint);

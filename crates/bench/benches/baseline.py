@@ -2,7 +2,7 @@
 
 Usage: baseline.py path/to/whitewater
 
-The command needs the features `raft-rs` and `openraft`. The Go adapters need Go 1.26 or later.
+The command needs the features `raft-rs` and `openraft`. The Go adapters need Go 1.27 or later.
 """
 
 from __future__ import annotations

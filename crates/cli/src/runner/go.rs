@@ -126,7 +126,7 @@ impl GoTest<'_> {
                 "cannot run `{}` to build {file}: {error}",
                 command.get_program().display()
             ))
-            .with_help("install Go 1.19 or later, and put it on the PATH")),
+            .with_help("install Go 1.27, and put it on the PATH")),
         }
     }
 }

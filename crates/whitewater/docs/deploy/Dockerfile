@@ -20,10 +20,10 @@ RUN cargo install --locked --profile dist --git https://github.com/OWNER/whitewa
 # BuildKit runs only the stage that this line selects.
 FROM command${RELEASE:+-from-release} AS build
 
-# TO CHANGE: an image that can build and run your program. For Go, use golang:1.26-bookworm: the official images
+# TO CHANGE: an image that can build and run your program. For Go, use golang:1.27-bookworm: the official images
 # set GOTOOLCHAIN=local, so they cannot switch to a Go that the deterministic runtime supports. With another tag, add
 # `ENV GOTOOLCHAIN=auto` after this FROM.
-FROM python:3-slim-bookworm
+FROM python:3.15-slim-bookworm
 COPY --from=build /installed/bin/whitewater /usr/local/bin/whitewater
 WORKDIR /project
 COPY . .

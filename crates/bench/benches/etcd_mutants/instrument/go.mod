@@ -1,3 +1,3 @@
 module instrument
 
-go 1.26
+go 1.27

@@ -45,14 +45,14 @@ const GO_TEMPLATE: ProjectTemplate = ProjectTemplate {
     files: &[go_files::STARTER, go_files::CLIENT],
     project_config: "program = \"./raft-sim\"\nbuild = \"go run whitewater/simbuild -o raft-sim .\"",
     gitignore_lines: &["/raft-sim"],
-    next_step_hint: "to run it with Go 1.21 or later",
+    next_step_hint: "to run it with Go 1.27",
 };
 
 const HASHICORP_TEMPLATE: ProjectTemplate = ProjectTemplate {
     files: &[go_files::HASHICORP, go_files::CLIENT],
     project_config: go_files::HASHICORP_PROJECT,
     gitignore_lines: &["/raft-sim"],
-    next_step_hint: "choose the library's version in go.mod, then run it with Go 1.21 or later",
+    next_step_hint: "choose the library's version in go.mod, then run it with Go 1.27",
 };
 
 // A JVM lives for one campaign, which is usually too short for its optimizing compiler to pay off.
@@ -61,7 +61,7 @@ const JAVA_TEMPLATE: ProjectTemplate = ProjectTemplate {
     project_config: "program = \"java -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp classes Raft\"\n\
               build = \"javac -sourcepath . -d classes Raft.java\"",
     gitignore_lines: &["/classes"],
-    next_step_hint: "to run it with JDK 17 or later",
+    next_step_hint: "to run it with JDK 25",
 };
 
 const JAVA_MACHINE_TEMPLATE: ProjectTemplate = ProjectTemplate {
@@ -91,7 +91,7 @@ const GO_MACHINE_TEMPLATE: ProjectTemplate = ProjectTemplate {
     ],
     project_config: clients::GO_MACHINE_PROJECT,
     gitignore_lines: &["/machine.test", "/.gopath"],
-    next_step_hint: "to run it with Go 1.21 or later",
+    next_step_hint: "to run it with Go 1.27",
 };
 
 const RUST_MACHINE_TEMPLATE: ProjectTemplate = ProjectTemplate {
