@@ -73,8 +73,8 @@ async function chooseBug() {
   if (planted) status.textContent = `${planted.about}${seed.disabled ? "" : " Press “find a failure”."}`;
 }
 
-more.addEventListener("click", () => expandControls(controls.hidden));
-edit.addEventListener("click", () => showEditor(editor.hidden));
+more.addEventListener("click", () => expandControls(Boolean(controls.hidden)));
+edit.addEventListener("click", () => showEditor(Boolean(editor.hidden)));
 scenario.addEventListener("change", () => {
   chooseScenario(scenario.value);
   attempt(runForm);
