@@ -122,7 +122,7 @@ test-libraries: ## the adapters for other Rust libraries, and what was found in 
 test-browser: ## the web pages in Chromium
 	$(STEP) browser $(call with,chromedriver,browser) $(CARGO_TEST) --test browser -- --test-threads 1
 test-playground: ## build the playground, and use it in Chromium
-ifeq ($(wildcard $(shell $(if $(WASM_TOOLCHAIN),$(WASM_TOOLCHAIN)/)rustc --print target-libdir --target wasm32-unknown-unknown)),)
+ifeq ($(wildcard $(shell rustc --print target-libdir --target wasm32-unknown-unknown)),)
 	$(STEP) playground echo 'skipped: playground: the Rust target wasm32-unknown-unknown is not installed'
 else
 	$(STEP) 'build of the playground' $(MAKE) --no-print-directory playground
@@ -140,7 +140,7 @@ packages: ## the command and a new crate as users get them: from the packages an
 	$(STEP) packages .ci/packages
 # The wheel's compiler flags would discard the other builds, so it has a folder of its own. Its runs are short.
 test-wheel: export CARGO_PROFILE_QUICK_DEBUG_ASSERTIONS := false
-test-wheel: ## an unoptimised wheel: without Rust, on the oldest Python, and under pytest, go test and cargo test
+test-wheel: ## an unoptimised wheel: without Rust, and under pytest, go test and cargo test
 	@rm -rf $(TARGET)/wheel-test/*.whl
 	$(STEP) 'build of the wheel' $(call with,python3,wheel) env CARGO_TARGET_DIR='$(abspath $(TARGET))/wheel-test' \
 		MATURIN_PEP517_ARGS='--profile quick' python3 -m pip wheel --quiet --no-deps --wheel-dir $(TARGET)/wheel-test .

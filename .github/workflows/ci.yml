@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 300
     container:
       # The libraries under test are Debian 12's. The API listing and the instruction counts belong to this toolchain.
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       # The tests need orphans to be reaped, ptrace for log stores, and shared memory for Chromium.
       options: --init --cap-add SYS_PTRACE --shm-size 1g
     steps:
@@ -24,6 +24,21 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
+          environment-name: compilers
+          create-args: --channel conda-forge gcc=16 python=3.15 pip openjdk=25 nodejs=26
+          micromamba-root-path: /opt/micromamba
+      - name: Replace Debian's compilers and interpreters
+        run: |
+          compilers=/opt/micromamba/envs/compilers/bin
+          # With its own sysroot, this GCC would not find Debian's libraries.
+          rm -f "$compilers/cc"
+          printf '#!/bin/sh\nexec %s/gcc --sysroot=/ "$@"\n' "$compilers" >"$compilers/cc"
+          chmod +x "$compilers/cc"
+          echo "$compilers" >>"$GITHUB_PATH"
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.27"
+          cache: false
       - name: Run a part of every group of tests
         if: github.event_name == 'push' || github.event_name == 'pull_request'
         run: .ci/run

@@ -42,11 +42,12 @@ fn workflow_template_does_not_depend_on_this_repository() {
 
 /// The first major version of each GitHub action that runs on Node.js 24. GitHub has removed the
 /// previous Node.js runtime.
-const MIN_ACTION_VERSIONS: [(&str, u32); 8] = [
+const MIN_ACTION_VERSIONS: [(&str, u32); 9] = [
     ("actions/cache", 5),
     ("actions/checkout", 5),
     ("actions/deploy-pages", 5),
     ("actions/download-artifact", 7),
+    ("actions/setup-go", 6),
     ("actions/setup-python", 6),
     ("actions/upload-artifact", 6),
     ("actions/upload-pages-artifact", 5),
