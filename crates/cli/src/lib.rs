@@ -76,7 +76,6 @@ use whitewater_systems::SystemEntry;
 
 /// Runs the `whitewater` command line, using this process's arguments and signal handlers.
 /// `systems` lists the Raft implementations that it can test.
-#[must_use]
 pub fn main_with(systems: &[SystemEntry]) -> ExitCode {
     panics::install_panic_hook();
     let exit = with_parsed_arguments(std::env::args_os(), systems, |mut invocation| {

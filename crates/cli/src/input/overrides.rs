@@ -125,7 +125,7 @@ impl ScenarioOverrides {
         }
         let skip_reason = adaptation.and_then(|adaptation| adaptation.skip_reason(&scenario));
         let program = self.args.project.as_ref().and_then(|project| project.program.clone());
-        let scenario = with_source(scenario, Some(text).filter(|_| !is_built_in), &self.args.settings);
+        let scenario = with_source(scenario, (!is_built_in).then_some(text), &self.args.settings);
         Ok((exemptions.apply_to_scenario(scenario).with_project_program(program), skip_reason))
     }
 

@@ -95,7 +95,7 @@ pub(crate) struct NdjsonStream<'a> {
 impl<'a> NdjsonStream<'a> {
     /// Writes the opening line, which lists the scenarios.
     pub(crate) fn begin(scenarios: Vec<&'a Subject>, format: RunFormat, output: &'a mut Output) -> Self {
-        let mut output = Some(output).filter(|_| format == RunFormat::Ndjson);
+        let mut output = (format == RunFormat::Ndjson).then_some(output);
         let header_line = || campaign_lines::begin_line(scenarios.iter().copied());
         output.iter_mut().for_each(|output| output.write_text(&header_line()));
         Self { scenarios, output }

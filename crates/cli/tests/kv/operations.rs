@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use postcard::to_stdvec;
+use postcard::to_vec;
 use redb::{Database, TableDefinition};
 use whitewater_raft::service::{HardState, LogEntry, Members, NodeId, Payload, SavedSnapshot, Session};
 
@@ -245,15 +245,15 @@ fn retried_write_is_applied_once() {
 /// Writes a node's file as commit 5fab25a7 did: a snapshot of one pair, then a no-op and a command.
 fn write_format_1(path: &Path, node: NodeId) {
     let (members, data) = (Members::of(&[0, 1, 2].map(NodeId)), BTreeMap::from([("in snapshot", "1")]));
-    let snapshot = SavedSnapshot::new(node, (10, 1), members, to_stdvec(&data).unwrap());
+    let snapshot = SavedSnapshot::new(node, (10, 1), members, to_vec(&data).unwrap());
     let database = Database::create(path).unwrap();
     let transaction = database.begin_write().unwrap();
     let mut state = transaction.open_table(TableDefinition::<&str, Vec<u8>>::new("state")).unwrap();
-    state.insert("hard_state", to_stdvec(&HardState { current_term: 2, voted_for: None }).unwrap()).unwrap();
-    state.insert("snapshot", to_stdvec(&snapshot).unwrap()).unwrap();
+    state.insert("hard_state", to_vec(&HardState { current_term: 2, voted_for: None }).unwrap()).unwrap();
+    state.insert("snapshot", to_vec(&snapshot).unwrap()).unwrap();
     let mut log = transaction.open_table(TableDefinition::<u64, Vec<u8>>::new("log")).unwrap();
     for (index, command) in [(11, None), (12, Some(Payload::Command(("in log", "2"))))] {
-        log.insert(index, to_stdvec(&LogEntry { term: 2, command }).unwrap()).unwrap();
+        log.insert(index, to_vec(&LogEntry { term: 2, command }).unwrap()).unwrap();
     }
     drop((state, log));
     transaction.commit().unwrap();

@@ -36,7 +36,7 @@ fn check_encoding<T: Debug + DeserializeOwned + Serialize>(hex: &str, json: &str
         Vec::from_iter((0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..][..2], 16).unwrap()));
     let value: T = postcard::from_bytes(&bytes).expect(json);
     assert_eq!(serde_json::to_string(&value).unwrap(), json);
-    assert_eq!(postcard::to_stdvec(&value).unwrap(), bytes, "{json}");
+    assert_eq!(postcard::to_vec(&value).unwrap(), bytes, "{json}");
     // The error for an unknown variant lists the known ones, which reveals any that the release cannot decode.
     for variant in json.split('"').filter(|word| word.starts_with(char::is_uppercase)) {
         let error = serde_json::from_str::<T>(&json.replace(&format!("\"{variant}\""), "\"?\""))

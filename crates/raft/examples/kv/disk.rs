@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Once;
 use std::{fs, io, panic};
 
-use postcard::{from_bytes, to_stdvec};
+use postcard::{from_bytes, to_vec};
 use redb::backends::FileBackend;
 use redb::{Database, ReadableTable, StorageBackend, Table, TableDefinition, WriteTransaction};
 use whitewater_raft::service::{BoxError, Index, LogEntry, Payload, Saved, SnapshotFiles, Storage, Update};
@@ -165,7 +165,7 @@ fn migrate(
     for (index, bytes) in rows.collect::<Result<Vec<_>, _>>()? {
         let bytes = match from_bytes(&bytes)? {
             LogEntry::<Put> { term, command: Some(Payload::Command(put)) } => {
-                to_stdvec(&LogEntry { term, command: Some(Payload::Command(Command::new(None, put))) })?
+                to_vec(&LogEntry { term, command: Some(Payload::Command(Command::new(None, put))) })?
             }
             _ => bytes,
         };
@@ -200,10 +200,10 @@ impl Storage<Command> for Disk {
         let (mut state_table, mut log_table) =
             (transaction.open_table(STATE_TABLE)?, transaction.open_table(LOG_TABLE)?);
         if let Some(hard_state) = update.hard_state() {
-            state_table.insert("hard_state", to_stdvec(&hard_state)?)?;
+            state_table.insert("hard_state", to_vec(&hard_state)?)?;
         }
         if let Some(snapshot) = update.snapshot() {
-            state_table.insert(SNAPSHOT_KEY, to_stdvec(snapshot)?)?;
+            state_table.insert(SNAPSHOT_KEY, to_vec(snapshot)?)?;
             // This is far faster than `retain_in`, which copies a page for each row.
             while log_table.first()?.is_some_and(|(index, _)| index.value() <= snapshot.last_index) {
                 log_table.pop_first()?;
@@ -215,7 +215,7 @@ impl Storage<Command> for Disk {
             }
         }
         for (index, entry) in update.entries() {
-            log_table.insert(index, with_checksum(to_stdvec(entry)?))?;
+            log_table.insert(index, with_checksum(to_vec(entry)?))?;
         }
         if let Some(metadata) = update.metadata() {
             state_table.insert("metadata", metadata.to_vec())?;

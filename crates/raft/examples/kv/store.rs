@@ -39,8 +39,8 @@ impl StateMachine for Store {
     fn freeze(&self) -> FrozenState {
         let map = self.0.clone();
         FrozenState::new(move |writer| {
-            writer.write(&postcard::to_stdvec(&map.len())?)?;
-            map.iter().try_for_each(|pair| writer.write(&postcard::to_stdvec(&pair)?))
+            writer.write(&postcard::to_vec(&map.len())?)?;
+            map.iter().try_for_each(|pair| writer.write(&postcard::to_vec(&pair)?))
         })
     }
 

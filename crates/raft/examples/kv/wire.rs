@@ -76,7 +76,7 @@ pub(crate) fn configure(stream: &TcpStream) -> io::Result<()> {
 }
 
 pub(crate) fn write(mut stream: &TcpStream, value: &impl Serialize) -> io::Result<()> {
-    let body = postcard::to_stdvec(value).map_err(io::Error::other)?;
+    let body = postcard::to_vec(value).map_err(io::Error::other)?;
     let length = u32::try_from(body.len()).map_err(io::Error::other)?;
     stream.write_all(&[&length.to_be_bytes()[..], &body].concat())
 }

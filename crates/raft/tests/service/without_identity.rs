@@ -299,7 +299,7 @@ fn serialized_form_of_a_message_is_stable() {
     node.campaign(MILLISECOND).unwrap();
     let Ok(Some(Output::Send(pre_vote))) = node.poll() else { panic!("nothing was sent") };
     let bytes = [0, 1, 0, 5, 0, 0, 0, 0];
-    assert_eq!(postcard::to_stdvec(&pre_vote).unwrap(), bytes);
+    assert_eq!(postcard::to_vec(&pre_vote).unwrap(), bytes);
     assert_eq!(postcard::from_bytes::<Envelope<u8>>(&bytes).unwrap(), pre_vote);
 }
 

@@ -124,7 +124,7 @@ fn read_list<'de, A: SeqAccess<'de>>(mut seq: A, takes_references: bool) -> Resu
     if node_mask == 0 && !has_reference {
         return Err(de::Error::custom("expected at least one node"));
     }
-    Ok(Some(node_mask).filter(|_| !has_reference))
+    Ok((!has_reference).then_some(node_mask))
 }
 
 /// Reads one element of a list of nodes, and gives `None` for a reference.

@@ -188,7 +188,7 @@ impl ExplorerState {
             }
         }
         for (id, node) in (0..).map(NodeId).zip(&self.nodes) {
-            let mut add_if_enabled = |event, enabled| events.extend(Some(event).filter(|_| enabled));
+            let mut add_if_enabled = |event, enabled: bool| events.extend(enabled.then_some(event));
             add_if_enabled(ExploreEvent::Timeout(id), timeouts > 0 && node.is_up && node.can_time_out);
             add_if_enabled(
                 ExploreEvent::Heartbeat(id),

@@ -108,7 +108,8 @@ impl EventQueue {
         // The timing wheel needs clearing only if an event has been inserted since the last reset.
         if !self.list_nodes.is_empty() {
             self.list_nodes.clear();
-            let buckets_by_word = self.bucket_heads.chunks_exact_mut(64).zip(&mut self.occupied_buckets);
+            let buckets_by_word =
+                self.bucket_heads.as_chunks_mut::<64>().0.iter_mut().zip(&mut self.occupied_buckets);
             for (bucket_heads, word) in buckets_by_word.filter(|(_, word)| **word != 0) {
                 bucket_heads.fill(END_OF_LIST);
                 *word = 0;
@@ -193,7 +194,7 @@ impl EventQueue {
 
     fn queued_events(&self) -> impl Iterator<Item = QueuedEvent> {
         // Most buckets are empty, and the bitmap skips 64 of them at a time.
-        let buckets_by_word = self.bucket_heads.chunks_exact(64).zip(&self.occupied_buckets);
+        let buckets_by_word = self.bucket_heads.as_chunks::<64>().0.iter().zip(&self.occupied_buckets);
         let list_heads = buckets_by_word.filter(|(_, word)| **word != 0).flat_map(|(heads, _)| heads);
         let wheel_events = list_heads.flat_map(|&list_head| {
             let list_node_at = |index: u32| self.list_nodes.get(index as usize);

@@ -463,7 +463,7 @@ impl Server {
             }
             Err(Refused::NotLeader { hint: leader_hint }) => {
                 let redirect_to_self =
-                    Some(node.state().id).filter(|_| driver_state.driver == Driver::RedirectsToItself);
+                    (driver_state.driver == Driver::RedirectsToItself).then_some(node.state().id);
                 if redirect_to_self.is_some() {
                     effects.mark_bug_triggered();
                 }

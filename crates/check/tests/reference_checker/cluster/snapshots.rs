@@ -25,7 +25,7 @@ impl ModelCluster {
         let state = &self.nodes[n].state;
         let needs_compacted_entries =
             common_prefix_len(&state.log, leader_log).min(last_sent_index) < snapshot.last_index;
-        Some(snapshot).filter(|_| needs_compacted_entries && snapshot.last_index > state.snapshot_index)
+        (needs_compacted_entries && snapshot.last_index > state.snapshot_index).then_some(snapshot)
     }
 
     pub(super) fn install_snapshot(&mut self, n: usize, log: &[Entry], snapshot: Snapshot) {

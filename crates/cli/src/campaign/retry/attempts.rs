@@ -96,7 +96,7 @@ impl SavedFailure {
     /// Builds the jobs of an attempt, or none if it does not apply. `costs` are those of the earlier attempts.
     pub(super) fn jobs(&self, attempt: Attempt, costs: &[AttemptCost]) -> Result<Vec<Job>, String> {
         let plan = match attempt {
-            Attempt::AsRecorded => Some(&self.recorded_plan).filter(|_| !self.is_scenario_edited),
+            Attempt::AsRecorded => (!self.is_scenario_edited).then_some(&self.recorded_plan),
             // The capsule of a missed expectation is never shrunk.
             Attempt::OriginalSeed if self.tests_expectations() => {
                 self.unshrunk_plan.as_ref().filter(|_| self.is_scenario_edited)

@@ -30,7 +30,7 @@ impl ServiceSpec for KvExample {
     }
 
     fn encode(command: &Command) -> Result<Vec<u8>, BoxError> {
-        Ok(postcard::to_stdvec(command)?)
+        Ok(postcard::to_vec(command)?)
     }
 
     fn decode(bytes: &[u8]) -> Result<Command, BoxError> {

@@ -377,7 +377,7 @@ impl DiskHarness {
         let mut contents = replay_records(&self.model.durable_records);
         self.model.durable_records.push(record);
         let persisted_record = self.disk.persist_next_record();
-        let snapshot = Some(self.disk.snapshot()).filter(|_| persisted_record.has_snapshot);
+        let snapshot = persisted_record.has_snapshot.then(|| self.disk.snapshot());
         let suffix = self
             .disk
             .log_suffix_written_by(&persisted_record)

@@ -288,6 +288,7 @@ pub(super) struct PeerConnection {
 
 impl PeerConnection {
     /// Sends a request and waits for the response. openraft enforces the timeout.
+    #[expect(clippy::result_large_err, reason = "openraft's network trait returns this error")]
     async fn call<E: std::error::Error>(
         &self,
         request: Request,

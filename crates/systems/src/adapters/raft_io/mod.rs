@@ -117,7 +117,7 @@ impl System for RaftIo {
 
 /// Decodes the member IDs that the adapter stores with a snapshot.
 fn decode_member_ids(bytes: &[u8]) -> Vec<u64> {
-    bytes.chunks_exact(8).map(|id| id.iter().rev().fold(0, |id, byte| id << 8 | u64::from(*byte))).collect()
+    bytes.as_chunks().0.iter().copied().map(u64::from_le_bytes).collect()
 }
 
 /// Rebuilds the crate's in-memory log from the simulated disk.

@@ -339,8 +339,7 @@ fn truncate_after_prev_index(view: &View<'_, Command>) -> Option<Splice> {
 }
 
 fn append_at_log_end(view: &View<'_, Command>) -> Option<Splice> {
-    Some(Splice { from: view.state.log.last_index() + 1, skip: 0, keep_tail: false })
-        .filter(|_| !is_heartbeat(view))
+    (!is_heartbeat(view)).then(|| Splice { from: view.state.log.last_index() + 1, skip: 0, keep_tail: false })
 }
 
 fn append_without_overwriting(view: &View<'_, Command>) -> Option<Splice> {
