@@ -17,7 +17,7 @@ from whitewater import Entry, Node
 START = {"node": 1, "voters": 2, "heartbeat": 1, "election_timeout": [2, 3], "options": {}, "luck": 0, "term": 1, "log": []}
 IDENTITIES = """from operator import is_
 from whitewater import Entry, Node, play
-SENT = KIND, TEXT, NUMBER, ENTRY = "Test", "full", 1000, Entry(1, "c1#1")
+SENT = KIND, TEXT, NUMBER, ENTRY = "Test", "full", 100_000, Entry(1, "c1#1")
 class Compares(Node):
     def started(self):
         self.send(2, KIND, text=TEXT, number=NUMBER, entries=[ENTRY])

@@ -25,7 +25,10 @@ public abstract class Node {
     private static final Instant CLOCK_ORIGIN = Instant.ofEpochSecond(1_000_000_000);
 
     private final Queue<Runnable> deferred = new ArrayDeque<>();
+    // These two constructors only store the reference.
+    @SuppressWarnings("this-escape")
     private final Scheduler scheduler = new Scheduler(this);
+    @SuppressWarnings("this-escape")
     private final Chunks chunks = new Chunks(this);
     private Run run;
     private Response response;
