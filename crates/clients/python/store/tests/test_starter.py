@@ -17,13 +17,14 @@ RUNS = 4
 
 @unittest.skipUnless(sys.platform == "linux", "recording file operations needs Linux")
 class StarterTest(unittest.TestCase):
-    def check(self, code: int, *flags: str, old: str = "", new: str = "") -> str:
+    def check(self, code: int, *flags: str, old: str = "", new: str = "", buffering: int = -1) -> str:
         """Replaces `old` in wal.py, expects the exit code, and returns the report."""
         with tempfile.TemporaryDirectory() as folder:
             project = create_project(folder)
             source = project / "wal.py"
             self.assertIn(old, source.read_text())
-            source.write_text(source.read_text().replace(old, new))
+            self.assertIn('.open("ab")', source.read_text())
+            source.write_text(source.read_text().replace(old, new).replace('.open("ab")', f'.open("ab", {buffering})'))
             with (project / "whitewater.toml").open("a") as config:
                 config.write(f"\n[profile.short]\nstore_runs = {RUNS}\n")
             command = [os.environ["WHITEWATER"], "test", "--profile", "short", *flags]
@@ -41,7 +42,9 @@ class StarterTest(unittest.TestCase):
         self.check(1, "--only", "store/crash", old="self._file.flush()")
 
     def test_going_on_after_an_error_is_found(self) -> None:
-        report = self.check(1, "--only", "store/full-disk", old="self._file.close()\n            raise", new="raise")
+        # A buffer keeps the rest of a failed write, so only a record that is larger than the buffer is torn.
+        old = "self._file.close()\n            raise"
+        report = self.check(1, "--only", "store/full-disk", old=old, new="raise", buffering=4096)
         self.assertIn("the store continues after an error", report)
 
     def test_refusal_names_the_line(self) -> None:

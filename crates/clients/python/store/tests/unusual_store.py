@@ -14,9 +14,20 @@ import threading
 from whitewater_store import State, Store, serve
 
 VARIANT = sys.argv[1]
-LIBC = ctypes.CDLL(None)
+LIBC = ctypes.CDLL(None, use_errno=True)
 SLOT_BYTES = 8
-IO_URING_SETUP, ZERO_RANGE, RWF_NOAPPEND = 425, 0x10, 0x20
+IO_URING_SETUP, ZERO_RANGE, RWF_DSYNC, RWF_NOAPPEND = 425, 0x10, 0x02, 0x20
+
+
+class IoVector(ctypes.Structure):
+    _fields_ = (("base", ctypes.c_char_p), ("length", ctypes.c_size_t))
+
+
+def pwritev2(file: int, slot: bytes, offset: int, flags: int) -> None:
+    """`os.pwritev` has no flags in a Python that was built for an old C library."""
+    vector = ctypes.byref(IoVector(slot, len(slot)))
+    if LIBC.pwritev2(file, vector, 1, ctypes.c_long(offset), flags) < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
 def mapped(file: int, slot: bytes) -> None:
@@ -38,9 +49,9 @@ clears_mapping = repeats_msync = mapped
 def repeats_synchronous_write(file: int, slot: bytes) -> None:
     os.lseek(file, 0, os.SEEK_SET)
     try:
-        os.pwritev(file, [slot], -1, os.RWF_DSYNC)
+        pwritev2(file, slot, -1, RWF_DSYNC)
     except OSError:
-        os.pwritev(file, [slot], -1, os.RWF_DSYNC)
+        pwritev2(file, slot, -1, RWF_DSYNC)
 
 
 def has_fallbacks(file: int, slot: bytes) -> None:
@@ -56,9 +67,9 @@ def has_fallbacks(file: int, slot: bytes) -> None:
 def overrides_append(file: int, slot: bytes) -> None:
     # Older kernels do not have the flag.
     with open(f"/proc/self/fd/{file}", "ab") as appender, contextlib.suppress(OSError):
-        os.pwritev(appender.fileno(), [slot], 0, RWF_NOAPPEND | os.RWF_DSYNC)
+        pwritev2(appender.fileno(), slot, 0, RWF_NOAPPEND | RWF_DSYNC)
         return
-    os.pwritev(file, [slot], 0, os.RWF_DSYNC)
+    pwritev2(file, slot, 0, RWF_DSYNC)
 
 
 def waits_for_pipe(file: int, slot: bytes) -> None:
@@ -74,7 +85,7 @@ def trusts_reservation(file: int, slot: bytes) -> None:
     try:
         # Each term fills another hole.
         os.pwrite(file, slot, 4096 * (1 + slot[-2] % 15))
-        os.pwritev(file, [slot], 0, os.RWF_DSYNC)
+        pwritev2(file, slot, 0, RWF_DSYNC)
     except OSError as error:
         if error.errno != errno.ENOSPC:
             raise
