@@ -54,6 +54,11 @@ pub(super) fn coverage_gaps(
             !declared.is_current(),
             "large values and indexes, stream errors, entries that hashicorp/raft repeats; update the client (`whitewater refresh`)",
         ),
+        (
+            evidence.other_processes == 0 && !declared.hash_seeds,
+            "global variables that differ between processes; raise the budget",
+        ),
+        (evidence.other_processes == 0, "time zones; raise the budget"),
         (evidence.missing_zones > 0, "time zones; install tzdata"),
         // The Python client, which declares `hash_seeds`, simulates every clock but that of C code.
         (
