@@ -20,6 +20,7 @@ _CONSTRUCTORS: dict[str, Callable[..., object]] = {
     "float": float,
     "set": set,
     "frozenset": frozenset,
+    "frozendict": frozendict,
     "bytearray": bytearray.fromhex,
     "Decimal": Decimal,
     "UUID": UUID,
@@ -54,6 +55,8 @@ def _arguments(value: Any) -> str:
     kind = type(value)
     if kind in (float, Decimal, UUID):
         return repr(str(value))
+    if kind is frozendict:
+        return encode(dict(value))
     if kind is bytearray:
         return repr(value.hex())
     if kind is timedelta:

@@ -51,6 +51,7 @@ _DATALESS_CLASSES = frozenset(
     "Thread".split()
 )
 _MUTABLE_CONTAINERS = (bytearray, deque, dict, list, set)
+_IMMUTABLE_VALUES = (bytes, float, frozendict, frozenset, int, str, tuple)
 
 _initial_contents: dict[tuple[type, str], object] = {}
 """A copy of each class-level container, from before the first replica."""
@@ -96,6 +97,8 @@ def left_out_data(value: object) -> str | None:
         return "default entries of a defaultdict"
     if isinstance(value, Counter):
         return "zero counts of a Counter"
+    if kind in (object, sentinel):
+        return "identity of a marker"
     if not is_left_out(value):
         return None
     dataless = any(base.__name__ in _DATALESS_CLASSES or _package(base) in _LOGGING_PACKAGES for base in kind.__mro__)
@@ -354,7 +357,8 @@ _PURE_NAMES = frozenset(
     "bool bytes collections Counter Decimal defaultdict deque dict float int list OrderedDict set str tuple".split()
 )
 _EXTENSIBLE = frozenset(
-    f"{kind.__module__}.{kind.__name__}" for kind in (Counter, defaultdict, deque, dict, list, OrderedDict, set, tuple)
+    f"{kind.__module__}.{kind.__name__}"
+    for kind in (*_MUTABLE_CONTAINERS, *_IMMUTABLE_VALUES, Counter, defaultdict, OrderedDict)
 ) | {"asyncio.Queue", "queue.Queue"}
 _READERS: dict[str, Callable[[Any], Any]] = {
     "builtins.NoneType": lambda _: None,
@@ -365,6 +369,7 @@ _READERS: dict[str, Callable[[Any], Any]] = {
     "builtins.type": lambda value: f"<class {value.__name__}>",
     "builtins.BaseException": lambda value: Attributes(attributes(value), error=_ADDRESS.sub("", summary(value))),
     "builtins.dict": lambda value: dict(dict.items(value)),
+    "builtins.frozendict": lambda value: dict(frozendict.items(value)),
     "collections.Counter": lambda value: {key: count for key, count in value.items() if count},
     "collections.OrderedDict": _ordered,
     "collections.defaultdict": _without_defaults,

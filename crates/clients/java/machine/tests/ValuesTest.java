@@ -74,6 +74,7 @@ final class ValuesTest {
         layoutIsIgnored();
         copyKeepsCyclesAndSharesNothing();
         omissionsAreListed();
+        ignoredOrderIsListed();
         limitsAreReported();
     }
 
@@ -118,6 +119,12 @@ final class ValuesTest {
         // Regressions hold this format, and outlive fields.
         String saved = "{'value':{'id':0,'class':'whitewater.ValuesTest$Pair','fields':{'gone':1,'left':{'int':2}}}}";
         Harness.assertEquals(new Pair(2, 0), ObjectDecoder.decode(saved.replace('\'', '"').getBytes("UTF-8")));
+    }
+
+    private static void ignoredOrderIsListed() {
+        Set<String> omitted = new TreeSet<>();
+        new Dump("/replica", Set.of(), omitted).state(new Box(Collections.unmodifiableCollection(List.of(1, 2))));
+        Harness.assertEquals(Set.of("Box.content (the order of UnmodifiableCollection)"), omitted);
     }
 
     private static void omissionsAreListed() {

@@ -132,6 +132,10 @@ final class Dump {
             }
             return unordered(entries);
         } else if (value instanceof Collection<?> items && !isOrdered(items)) {
+            // Any other collection can be a view of a list as well as of a map.
+            if (!(items instanceof Set || items instanceof Queue)) {
+                omitted.add(slot.place() + " (the order of " + Reflection.shortName(items.getClass()) + ")");
+            }
             for (Object item : items) {
                 entries.add(Map.entry(key(item, slot), value(true, slot)));
             }

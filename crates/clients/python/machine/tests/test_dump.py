@@ -31,6 +31,7 @@ from whitewater_machine.dump import Dumper, TooLarge
 from whitewater_machine.errors import UsageError
 
 NOON = datetime(2025, 1, 1, 12, tzinfo=UTC)
+MISSING = sentinel("MISSING")
 
 
 class Colour(enum.Enum):
@@ -84,6 +85,12 @@ def filled(target: queue.Queue[int], *items: int) -> object:
     for item in items:
         target.put(item)
     return target
+
+
+def labelled(base: type, label: str) -> object:
+    value = type("Labelled", (base,), {})()
+    value.label = label
+    return value
 
 
 def dump(value: object) -> str:
@@ -164,6 +171,7 @@ class DumpTest(unittest.TestCase):
             *(2**53, 2**53 + 1, 10**5000, 10**5000 + 1, float("nan"), float("inf"), None),
             *(OrderedDict(a=1, b=2), OrderedDict(b=2, a=1), defaultdict(lambda: 5, a=0)),
             *(Account([1]), {"history": [1]}, Slots(1), Slots(2), Versioned(1), Versioned(2), Node(1), Node(2)),
+            *(labelled(base, f"{base.__name__} {n}") for base in (frozendict, frozenset, bytes, str, float) for n in (1, 2)),
             *({Node(1)}, {Node(1), Node(1)}, array.array("i", [1]), array.array("i", [2]), io.BytesIO(b"b")),
             *(itertools.count(1), itertools.count(2), hashlib.sha256(b"a"), hashlib.sha256(b"b"), range(1), range(2)),
             *(random.Random(1), random.Random(2), linked_list([1, 2, 3]), linked_list([1, 3, 2])),
@@ -199,6 +207,10 @@ class DumpTest(unittest.TestCase):
         expected = ["groups (default entries of a defaultdict)", "account.total (cached_property)"]
         self.assertEqual(Dumper(omit=["chosen"]).omissions(state), [*expected, "hooks[*] (function)"])
 
+    def test_identity_of_a_marker_is_an_omission(self) -> None:
+        state = Box(a=MISSING, b=object())
+        self.assertEqual(Dumper().omissions(state), ["a (identity of a marker)", "b (identity of a marker)"])
+
     def test_factory_that_hands_out_ids_is_not_called(self) -> None:
         ids = itertools.count()
         dump([defaultdict(ids.__next__), defaultdict(lambda: next(ids))])
@@ -233,6 +245,7 @@ class CommandTest(unittest.TestCase):
     def test_commands_keep_their_values_and_types(self) -> None:
         values = [b"\xff", "é\n\ud800", -1, -0.0, float("nan"), float("-inf"), True, (), (1,), [None], {1: {"1": 1.0}}]
         values += [set(), {1}, frozenset(), frozenset({(1, 2)}), bytearray(b"a"), Decimal("1.50"), UUID(int=1)]
+        values += [frozendict(), frozendict({1: frozendict(a=(2,))})]
         for value in [*values, NOON, NOON.time(), date(2025, 1, 1), timedelta(-1, 2, 3)]:
             self.assertEqual(repr(commands.decode(commands.encode(value).encode())), repr(value))
         self.assertEqual(commands.decode(commands.encode(-(10**5000)).encode()), -(10**5000))
