@@ -293,6 +293,12 @@ def _datetime(value: datetime) -> str:
     return f"<datetime {value.astimezone(UTC) if convert else value}>"
 
 
+def _sentinel(value: sentinel) -> str:
+    # A new sentinel of the same name is not the one that the module compares with.
+    is_global = getattr(sys.modules.get(value.__module__), value.__name__, None) is value
+    return f"<{value.__name__}>" if is_global else f"<local sentinel {value.__name__}>"
+
+
 def _tagged(tag: str) -> Callable[[object], str]:
     return lambda value: f"<{tag} {value}>"
 
@@ -366,6 +372,7 @@ _READERS: dict[str, Callable[[Any], Any]] = {
     "builtins.int": _int,
     "builtins.float": _float,
     "builtins.str": str.__str__,
+    "builtins.sentinel": _sentinel,
     "builtins.type": lambda value: f"<class {value.__name__}>",
     "builtins.BaseException": lambda value: Attributes(attributes(value), error=_ADDRESS.sub("", summary(value))),
     "builtins.dict": lambda value: dict(dict.items(value)),

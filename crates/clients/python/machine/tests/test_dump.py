@@ -172,6 +172,7 @@ class DumpTest(unittest.TestCase):
             *(OrderedDict(a=1, b=2), OrderedDict(b=2, a=1), defaultdict(lambda: 5, a=0)),
             *(Account([1]), {"history": [1]}, Slots(1), Slots(2), Versioned(1), Versioned(2), Node(1), Node(2)),
             *(labelled(base, f"{base.__name__} {n}") for base in (frozendict, frozenset, bytes, str, float) for n in (1, 2)),
+            *(MISSING, sentinel("MISSING")),
             *({Node(1)}, {Node(1), Node(1)}, array.array("i", [1]), array.array("i", [2]), io.BytesIO(b"b")),
             *(itertools.count(1), itertools.count(2), hashlib.sha256(b"a"), hashlib.sha256(b"b"), range(1), range(2)),
             *(random.Random(1), random.Random(2), linked_list([1, 2, 3]), linked_list([1, 3, 2])),
