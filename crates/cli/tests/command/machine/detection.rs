@@ -184,7 +184,8 @@ fn pass_says_what_it_could_not_compare() {
 fn pass_says_if_no_replica_ran_in_another_process() {
     let project = Project::new("one-process", "plain");
     let run = |seeds| project.run(&["fuzz", "machine/replicas", "--seeds", seeds], 0);
-    let (short, long) = (run("30"), run("200"));
+    let short = run("30");
+    let long = run("200");
     for gap in ["not tested: global variables that differ between processes", "not tested: time zones; raise"]
     {
         assert_contains(&short, gap);
