@@ -13,7 +13,6 @@ WITH_LIBRARIES := --profile quick --features '$(LIBRARIES) bench-turmoil paper'
 ALL_LIBRARIES := $(CARGO_TEST) $(WITH_LIBRARIES) --test published --test openraft
 TWO_LIBRARIES := cargo test --package whitewater-systems --no-fail-fast --profile quick --features raftbare,raft-rs
 CLIPPY := cargo clippy --workspace --keep-going $(WITH_LIBRARIES) $(if $(wildcard /usr/include/raft/fixture.h),--features installed)
-API_CHECK := --manifest-path .ci/api/Cargo.toml --target-dir $(TARGET)/api
 MADSIM := --locked --manifest-path crates/bench/madsim/Cargo.toml --target-dir $(TARGET)/madsim
 # $(STEP) NAME COMMAND times a command. $(call with,TOOL,GROUP) before the command skips it if the tool is missing.
 STEP := @.ci/step
@@ -56,12 +55,10 @@ test-slow: test-campaigns ## the other Rust tests, and test-campaigns
 lint: lint-javascript ## clippy on all code, feature-gated adapters included, and shellcheck
 	$(STEP) clippy $(CLIPPY) --all-targets -- -D warnings
 	$(STEP) 'clippy on named targets' $(CLIPPY) $(addprefix --test ,$(SLOW_TARGETS) browser) --bench page -- -D warnings
-	$(STEP) 'format of the API check' cargo fmt --manifest-path .ci/api/Cargo.toml --check
-	$(STEP) 'clippy on the API check' cargo clippy $(API_CHECK) --all-targets -- -D warnings
 	$(STEP) 'format of the madsim cluster' cargo fmt --manifest-path crates/bench/madsim/Cargo.toml --check
 	$(STEP) 'clippy on the madsim cluster' env RUSTFLAGS='--cfg madsim' cargo clippy $(MADSIM) -- -D warnings
-	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/run .ci/step .ci/summary .ci/train .ci/wheel .ci/runners .ci/api/rustdoc-json \
-		.ci/api/no-default-features crates/playground/build $(addprefix crates/clients/,*/machine/test */store/test java/test go/etcd/test go/etcd/build go/hashicorp/test go/lab/test go/netrpc/test go/machine/starter/build.sh)
+	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/run .ci/step .ci/summary .ci/train .ci/wheel .ci/runners \
+		.ci/no-default-features crates/playground/build $(addprefix crates/clients/,*/machine/test */store/test java/test go/etcd/test go/etcd/build go/hashicorp/test go/lab/test go/netrpc/test go/machine/starter/build.sh)
 doc: ## build the API documentation
 	RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps
 baseline: ## record the measures of the node that `make test` compares with
@@ -95,12 +92,10 @@ lint-javascript: ## ESLint and TypeScript on the scripts of the web pages
 	$(STEP) JavaScript $(call with,npm,javascript) env NODE_DISABLE_COMPILE_CACHE=1 \
 		sh -c 'cd .ci/javascript && npm ci --silent && npm run --silent lint'
 # Naming an example turns on the features of the tests, so that it reuses the dependencies that `lint` checked.
-api: ## documentation warnings, and the public API against each released one; API='--write COMMIT' records a release
-	$(STEP) documentation env RUSTDOC='$(CURDIR)/.ci/api/rustdoc-json' RUSTDOCFLAGS='-D warnings' \
+api: ## documentation warnings, and the crate `whitewater` without its default features
+	$(STEP) documentation env RUSTDOCFLAGS='-D warnings' \
 		cargo doc --workspace $(WITH_LIBRARIES) --lib --example my_store --no-deps --features 'whitewater/command whitewater-raft/serde'
-	$(STEP) 'tests of the API check' cargo test $(API_CHECK)
-	$(STEP) API $(call with,protoc,api) cargo run $(API_CHECK) -- $(API) .ci/api/released $(TARGET)/doc
-	$(STEP) 'API without default features' .ci/api/no-default-features $(TARGET)/no-default-features
+	$(STEP) 'API without default features' .ci/no-default-features $(TARGET)/no-default-features
 # The zoo finds most bugs with the first seed, so a second thread would run seeds in vain.
 test-campaigns: build-tests ## every planted bug, and many seeds of every scenario
 	$(STEP) zoo $(TESTED) zoo --campaigns 1 --first-only --no-shrink --stories 3 -j 1

@@ -13,7 +13,7 @@ jobs:
     # On two cores, `test-all` takes more than two hours.
     timeout-minutes: 300
     container:
-      # The libraries under test are Debian 12's. The API listing and the instruction counts belong to this toolchain.
+      # The libraries under test are Debian 12's. The instruction counts belong to this toolchain.
       image: rust:1.100.1-bookworm
       # The tests need orphans to be reaped, ptrace for log stores, and shared memory for Chromium.
       options: --init --cap-add SYS_PTRACE --shm-size 1g

@@ -9,9 +9,6 @@ use std::io::{self, BufWriter, IntoInnerError, Write};
 use std::path::Path;
 use tempfile::{Builder, NamedTempFile};
 
-#[doc(hidden)]
-pub use crate::compat::atomic_file::*;
-
 const TEMP_SUFFIX: &str = ".part";
 
 /// Atomically replaces the content of `file` with `bytes`. After a crash, `file` has either the old

@@ -25,7 +25,6 @@
 
 pub mod atomic_file;
 mod causes;
-mod compat;
 pub mod debug;
 pub mod determinism;
 mod explained_run;
@@ -62,6 +61,3 @@ pub use crate::planted_bugs::zoo;
 pub use crate::runner::fuzz;
 pub use crate::runner::run;
 pub use crate::runner::test_api;
-
-#[doc(hidden)]
-pub use crate::compat::root::*;

@@ -9,9 +9,6 @@ use crate::finding::Finding;
 use crate::property::Property;
 use std::fmt;
 
-#[doc(hidden)]
-pub use crate::compat::exemptions::*;
-
 /// Where a waiver or a known failure was declared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]

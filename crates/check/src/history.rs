@@ -9,9 +9,6 @@ use crate::internal::window::{ForgottenHistory, Window};
 use crate::operation::{Operation, Value};
 use crate::types::{At, Command, Index, Nanos};
 
-#[doc(hidden)]
-pub use crate::compat::history::*;
-
 /// Stands for the position of a forgotten operation that follows a retained one of its session.
 const FORGOTTEN: u32 = u32::MAX;
 

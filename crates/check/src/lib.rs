@@ -63,7 +63,6 @@
 //! it is sent.
 
 pub mod checks;
-mod compat;
 pub mod exemptions;
 pub mod finding;
 pub mod history;
@@ -79,9 +78,6 @@ mod state;
 pub mod types;
 
 pub use finding::statement;
-
-#[doc(hidden)]
-pub use crate::compat::root::*;
 
 mod cause;
 mod checkers;

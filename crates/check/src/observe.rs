@@ -45,10 +45,6 @@ pub struct Observation {
     pub changed_from: Option<Index>,
 }
 
-/// The former name of [`Observation`].
-#[deprecated(note = "use `Observation`")]
-pub type Look = Observation;
-
 impl Observation {
     /// Returns true if the two observations show different states. `changed_from` is not compared. All fields are
     /// compared in one expression, because a branch for each field would be unpredictable.
@@ -228,10 +224,6 @@ pub struct MessageInfo {
     /// On AppendEntries: the number of entries. On a chunked InstallSnapshot: the chunk number, from 1.
     pub entries: u32,
 }
-
-/// The former name of [`MessageInfo`].
-#[deprecated(note = "use `MessageInfo`")]
-pub type Brief = MessageInfo;
 
 #[cfg(test)]
 mod tests {

@@ -7,9 +7,6 @@
 use crate::types::Command;
 use std::fmt;
 
-#[doc(hidden)]
-pub use crate::compat::operation::*;
-
 /// The value of a key; 0 if nothing is stored.
 ///
 /// Clients write their encoded command ([`Command::word`]) as the value. So no two writes store the same value,

@@ -6,9 +6,6 @@
 use std::fmt;
 use std::str::FromStr;
 
-#[doc(hidden)]
-pub use crate::compat::property::*;
-
 /// Whether a property is a safety or liveness property, or an internal invariant of the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum PropertyClass {

@@ -6,9 +6,6 @@
 use std::fmt;
 use std::num::NonZeroU64;
 
-#[doc(hidden)]
-pub use crate::compat::types::*;
-
 /// A Raft term. 0 is the term before the first election.
 pub type Term = u64;
 

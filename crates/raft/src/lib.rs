@@ -214,7 +214,6 @@ struct Readme;
 
 mod catch_up;
 mod check_quorum;
-mod compat;
 mod disk;
 pub mod effects;
 mod election;
@@ -264,6 +263,3 @@ pub use crate::reconfigure::MembershipError;
 pub use crate::rules::{BackUp, FeatureRules, Install, Rules, Splice, View};
 pub use crate::state::State;
 pub use crate::types::{Config, Entry, HardState, Index, NodeId, Role, Snapshot, Stored, Term};
-
-#[doc(hidden)]
-pub use crate::compat::root::*;

@@ -8,9 +8,6 @@ use core::fmt;
 
 use crate::types::{Index, NodeId};
 
-#[doc(hidden)]
-pub use crate::compat::members::*;
-
 /// The number of bits in each `u64` of the [`NodeSet`] bitmap. Each bit stands for one node.
 const WORD_BITS: u8 = u64::BITS as u8;
 

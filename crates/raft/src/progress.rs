@@ -10,9 +10,6 @@ use crate::effects::Effects;
 use crate::features::Features;
 use crate::types::{Index, Snapshot};
 
-#[doc(hidden)]
-pub use crate::compat::progress::*;
-
 /// The smallest batch that a leader sends while earlier entries are in flight. If the limit per
 /// message is lower, that limit applies instead.
 const MIN_BATCH_ENTRIES: u64 = 4;

@@ -4,9 +4,6 @@
 
 use crate::types::{Index, NodeId};
 
-#[doc(hidden)]
-pub use crate::compat::quorum::*;
-
 /// The smallest number of nodes that is more than half of the voters (§5.2, §5.3). Without voters, the result has no
 /// meaning.
 #[must_use]

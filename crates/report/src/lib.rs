@@ -23,7 +23,6 @@ mod baseline;
 mod ci;
 mod commands;
 mod comparison;
-mod compat;
 mod documents;
 mod encoding;
 pub mod export;
@@ -77,6 +76,3 @@ pub use crate::timeline::slice;
 pub use crate::timeline::trace;
 
 pub use crate::timeline::trace::columns;
-
-#[doc(hidden)]
-pub use crate::compat::root::*;

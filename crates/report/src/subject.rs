@@ -13,9 +13,6 @@ use whitewater_scenario::internal::described_timeline;
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, TimelineEntry};
 use whitewater_scenario::scenario::{Scenario, is_terminal_control};
 
-#[doc(hidden)]
-pub use crate::compat::subject::*;
-
 /// A scenario with the seeds and options that the user requested.
 #[derive(Clone, Debug)]
 pub struct Subject {

@@ -9,9 +9,6 @@ use std::fmt;
 use whitewater_check::internal::ExactDuration;
 use whitewater_check::types::Nanos;
 
-#[doc(hidden)]
-pub use crate::compat::duration::*;
-
 /// One day in nanoseconds: the longest latency, timeout or fault allowed.
 pub const DAY: Nanos = 86_400_000_000_000;
 

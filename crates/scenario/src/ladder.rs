@@ -12,9 +12,6 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 
-#[doc(hidden)]
-pub use crate::compat::ladder::*;
-
 /// The digest of a run after one step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StepDigest {

@@ -17,7 +17,6 @@
 
 mod advice;
 mod bytes;
-mod compat;
 pub mod duration;
 mod file;
 #[doc(hidden)]
@@ -37,9 +36,6 @@ pub use crate::model::per_node;
 pub use crate::model::plan;
 pub use crate::random::distribution;
 pub use crate::random::draws;
-
-#[doc(hidden)]
-pub use crate::compat::root::*;
 
 /// The kinds of faults.
 pub mod family {

@@ -2,9 +2,6 @@
 
 use whitewater_check::types::{Nanos, NodeId};
 
-#[doc(hidden)]
-pub use crate::compat::text::*;
-
 /// Formats a virtual duration: in milliseconds below one second, else in seconds to three decimals.
 #[must_use]
 pub fn format_duration(nanos: Nanos) -> String {

@@ -2,9 +2,6 @@
 
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 
-#[doc(hidden)]
-pub use crate::compat::contract_types::*;
-
 /// The two built-in timers of every node. Use `Effects::set_timer` for additional timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Timer {

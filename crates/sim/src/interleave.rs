@@ -1,8 +1,5 @@
 //! Lets several runs share a thread, for a system that spends its time waiting for another process.
 
-#[doc(hidden)]
-pub use crate::compat::interleave::*;
-
 /// A closure that performs one simulation run, using its own `Runner`.
 pub type RunTask = Box<dyn FnOnce()>;
 

@@ -33,7 +33,6 @@ mod action_reports;
 mod active_faults;
 mod capacity;
 mod clients;
-mod compat;
 pub mod contract_types;
 mod environment;
 pub mod explore;
@@ -72,6 +71,3 @@ pub use whitewater_scenario::{
 };
 pub use world::panic;
 pub use world::{expectations, scene};
-
-#[doc(hidden)]
-pub use crate::compat::root::*;

@@ -19,9 +19,6 @@ use whitewater_scenario::family::Family;
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::Quantifier;
 
-#[doc(hidden)]
-pub use crate::compat::verdict::*;
-
 /// The result of running one scenario with one seed on one system.
 #[derive(Clone, Debug)]
 pub struct Verdict {

@@ -4,7 +4,6 @@
 //! timers and state machine. [`bugs`] lists the bugs that can be planted in the built-in Raft.
 
 mod adapters;
-mod compat;
 #[doc(hidden)]
 pub mod go_files;
 #[cfg(not(target_family = "wasm"))]
@@ -32,9 +31,6 @@ pub use crate::adapters::sailing;
 pub use whitewater::bugs;
 
 use whitewater_sim::run::{Runner, Simulation};
-
-#[doc(hidden)]
-pub use crate::compat::root::*;
 
 /// A system under test that can be chosen by name.
 #[derive(Clone, Copy, Debug)]

@@ -1,12 +1,6 @@
 #![doc = include_str!("../docs/kits/rust.md")]
 
-#[cfg(feature = "command")]
-mod compat;
 pub mod prelude;
-
-#[cfg(feature = "command")]
-#[doc(hidden)]
-pub use crate::compat::*;
 
 // Hidden from the docs because adapters need only this crate's `Trial`, which the prelude exports.
 #[doc(hidden)]

@@ -24,9 +24,6 @@
 //! | No persistence yet, or a minimum size | [`sim::replica::Limitation`](crate::sim::replica::Limitation) |
 //! | Deterministic random numbers | [`sim::draws::mix`](crate::sim::draws::mix) |
 
-#[cfg(feature = "command")]
-#[doc(hidden)]
-pub use crate::compat::*;
 #[doc(inline)]
 pub use whitewater_campaign::test_api::Trial;
 #[doc(inline)]

@@ -14,9 +14,6 @@ use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{Record, RecordKind};
 
-#[doc(hidden)]
-pub use crate::compat::trail::*;
-
 /// The label for each kind of event that can cause a step. Failures are grouped by these labels.
 const EVENT_LABELS: [(RecordKind, &str); 12] = [
     (RecordKind::Received(Kind::RequestVote), "request_vote"),

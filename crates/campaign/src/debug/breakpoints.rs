@@ -11,9 +11,6 @@ use whitewater_scenario::predicate::{Condition, NodeField, Predicate, SyntaxErro
 use whitewater_scenario::scenario::coverage_marker_names;
 use whitewater_sim::scene::ClusterState;
 
-#[doc(hidden)]
-pub use crate::compat::debug_breakpoints::*;
-
 /// A condition that stops a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Breakpoint {

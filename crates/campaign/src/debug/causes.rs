@@ -9,9 +9,6 @@ use whitewater_sim::decoded::RequestId;
 use whitewater_sim::scene::MessageInFlight;
 use whitewater_sim::trace::{Record, RecordKind};
 
-#[doc(hidden)]
-pub use crate::compat::debug_causes::*;
-
 /// The maximum length of a chain of causes.
 const MAX_CAUSE_CHAIN_LEN: usize = 24;
 

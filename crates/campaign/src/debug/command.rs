@@ -9,9 +9,6 @@ use whitewater_scenario::plan::{Action, Direction, Target};
 use whitewater_scenario::predicate::{SyntaxError, closest_match};
 use whitewater_scenario::scenario::duration;
 
-#[doc(hidden)]
-pub use crate::compat::debug_command::*;
-
 /// The longest line that is accepted, in bytes.
 const MAX_LINE_BYTES: usize = 2_000;
 

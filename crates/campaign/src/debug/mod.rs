@@ -54,9 +54,6 @@ use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
 use whitewater_sim::trace::NodeLog;
 
-#[doc(hidden)]
-pub use crate::compat::debug::*;
-
 /// A debugger that moves forward and backward through one simulated run, and can inject faults.
 pub struct Debugger {
     runner: Box<dyn Runner>,

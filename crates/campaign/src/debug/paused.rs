@@ -11,9 +11,6 @@ use whitewater_sim::scene::RunObserver;
 use whitewater_sim::scene::{ClusterState, MessageInFlight, ProcessState};
 use whitewater_sim::trace::DiskState;
 
-#[doc(hidden)]
-pub use crate::compat::debug_paused::*;
-
 /// The state of the cluster at the position where the debugger is paused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PausedCluster {

@@ -19,9 +19,6 @@ use whitewater_sim::scene::ClusterState;
 use whitewater_sim::trace::{NodeLog, Record, RecordKind, TraceRetention};
 use whitewater_sim::verdict::Verdict;
 
-#[doc(hidden)]
-pub use crate::compat::debug_recording::*;
-
 /// A position at which the debugger can stop: the end of a simulation step, or an injected action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stop {

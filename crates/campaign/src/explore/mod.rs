@@ -22,9 +22,6 @@ use whitewater_scenario::plan::Plan;
 use whitewater_sim::explore::ScheduleProgress;
 use whitewater_sim::replica::Unsupported;
 
-#[doc(hidden)]
-pub use crate::compat::explore::*;
-
 /// A callback that workers call after each state. Returning true makes them end their current batch
 /// of states early.
 pub type PauseCheck<'a> = &'a (dyn Fn() -> bool + Sync);

@@ -19,9 +19,6 @@ use whitewater_sim::run::Settings;
 use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::Verdict;
 
-#[doc(hidden)]
-pub use crate::compat::capsule::*;
-
 /// Returns the text of a capsule (saved failing run) for a run of `plan` that ended in `verdict`,
 /// including the run's intermediate digests. `schema` is the path from the capsule file to the JSON
 /// schema, for editors.

@@ -12,9 +12,6 @@ use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::internal::{unexpected_stall, unmet_fact};
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
-#[doc(hidden)]
-pub use crate::compat::finding::*;
-
 /// Returns the violation, stall or unmet expectation that fails this run. If the run passed because
 /// its scenario expected a violation, returns that violation.
 #[doc(hidden)]

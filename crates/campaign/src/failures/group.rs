@@ -16,9 +16,6 @@ use whitewater_sim::internal::read_unmet_fact;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 use whitewater_sim::verdict::Verdict;
 
-#[doc(hidden)]
-pub use crate::compat::group::*;
-
 /// The maximum number of failure groups kept per scenario. Beyond this limit, the groups whose keys
 /// sort last are dropped, and their runs count only toward the total number of failures.
 const MAX_GROUPS_PER_SCENARIO: usize = 64;

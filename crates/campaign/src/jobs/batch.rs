@@ -8,9 +8,6 @@ use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::replica::{Limitation, Unsupported};
 use whitewater_sim::run::Runner;
 
-#[doc(hidden)]
-pub use crate::compat::batch::*;
-
 /// The number of seeds whose `restart` options are validated before a scenario runs.
 const RESTART_OPTION_SAMPLES: u64 = 64;
 
@@ -58,10 +55,6 @@ pub struct Batch<'a> {
     /// Creates runners for the system that the plan names.
     pub runner: RunnerFactory,
 }
-
-/// A deprecated alias of [`Batch`].
-#[deprecated(note = "use `Batch`")]
-pub type Leg<'a> = Batch<'a>;
 
 impl Batch<'_> {
     /// Returns the scenario's plan for a seed, with the user's overrides applied.

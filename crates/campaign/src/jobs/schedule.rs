@@ -7,9 +7,6 @@
 use crate::jobs::seeds::SeedRange;
 use crate::jobs::shard::Shard;
 
-#[doc(hidden)]
-pub use crate::compat::schedule::*;
-
 /// The queue of remaining runs, as pairs of scenario and seed.
 #[derive(Clone, Debug)]
 pub struct SeedQueue {

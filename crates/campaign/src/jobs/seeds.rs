@@ -6,9 +6,6 @@ use std::iter::once;
 use std::str::FromStr;
 use std::sync::{Mutex, PoisonError};
 
-#[doc(hidden)]
-pub use crate::compat::seeds::*;
-
 /// A gap in a set of seeds, given as the last seed before the gap and the first seed after the gap.
 type SeedGap = (u64, u64);
 

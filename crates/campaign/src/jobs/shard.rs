@@ -7,9 +7,6 @@ use crate::jobs::seeds::SeedRange;
 use std::fmt;
 use std::str::FromStr;
 
-#[doc(hidden)]
-pub use crate::compat::shard::*;
-
 /// One shard of a campaign, such as 1 of 3.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Shard {

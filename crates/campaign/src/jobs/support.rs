@@ -10,9 +10,6 @@ use whitewater_scenario::scenario::system_config::ConfigPart;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
 
-#[doc(hidden)]
-pub use crate::compat::support::*;
-
 /// The maximum number of configuration parts (options or the injected bug) to examine. The limit is
 /// low because every subset of the parts is tried.
 const MAX_CONFIG_PARTS: usize = 10;

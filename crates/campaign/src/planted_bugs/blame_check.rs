@@ -20,9 +20,6 @@ use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::{ExpectationResult, Outcome, RecoveryOutcome, Verdict};
 
-#[doc(hidden)]
-pub use crate::compat::blame_check::*;
-
 /// The result of checking whether one failure explanation blames the right steps.
 #[derive(Clone, Debug)]
 pub struct BlameCheck {

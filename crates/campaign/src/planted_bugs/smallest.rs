@@ -12,9 +12,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_check::property::Property;
 use whitewater_sim::run::Settings;
 
-#[doc(hidden)]
-pub use crate::compat::smallest::*;
-
 /// The size of the smallest run found that exposes a bug, and of the run that it was shrunk from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SmallestRun {

@@ -23,9 +23,6 @@ use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::Verdict;
 
-#[doc(hidden)]
-pub use crate::compat::zoo::*;
-
 /// The numbers of seeds after which the runs of a campaign are evaluated together, to detect a bug
 /// that only slows the cluster down.
 pub const EVALUATION_SIZES: [u64; 5] = [20, 50, 100, 200, 300];

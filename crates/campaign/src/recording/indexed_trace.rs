@@ -13,9 +13,6 @@ use whitewater_sim::trace::{Record, RecordKind};
 
 pub use crate::causes::steps::begins_step;
 
-#[doc(hidden)]
-pub use crate::compat::recording_indexed_trace::*;
-
 /// The trace of a run, with an index for looking up records by step number.
 #[derive(Clone, Debug, Default)]
 pub struct IndexedTrace {

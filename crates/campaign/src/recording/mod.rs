@@ -52,9 +52,6 @@ use whitewater_sim::scene::LeaseStatus;
 use whitewater_sim::trace::{NodeLog, Record, TraceRetention};
 use whitewater_sim::verdict::Verdict;
 
-#[doc(hidden)]
-pub use crate::compat::recording::*;
-
 /// A time point in a recorded run. It is a sequence number, not a timestamp: the recorder observes the
 /// cluster after every node step and every scenario action, and numbers these observations from 0.
 pub type Moment = usize;

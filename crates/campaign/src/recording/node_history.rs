@@ -9,9 +9,6 @@ use whitewater_check::observe::Role;
 use whitewater_check::types::{Entry, Index, Nanos, NodeId, Term};
 use whitewater_sim::trace::DiskState;
 
-#[doc(hidden)]
-pub use crate::compat::recording_node_history::*;
-
 /// The recorded history of one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeHistory {

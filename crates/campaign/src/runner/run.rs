@@ -25,9 +25,6 @@ use whitewater_sim::run::{RunMonitor, Settings};
 use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
-#[doc(hidden)]
-pub use crate::compat::run::*;
-
 /// The maximum number of finished runs that can wait in the channel to the thread that aggregates them.
 const MAX_PENDING_RESULTS: usize = 256;
 

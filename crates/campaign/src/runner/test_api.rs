@@ -33,9 +33,6 @@ use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::Verdict;
 
-#[doc(hidden)]
-pub use crate::compat::test_api::*;
-
 /// The environment variable with the minimum number of seeds that a test runs.
 pub const SEEDS_ENV_VAR: &str = "WHITEWATER_SEEDS";
 

@@ -53,9 +53,6 @@ use whitewater_sim::run::Settings;
 use whitewater_sim::trace::{Record, TraceRetention};
 use whitewater_sim::verdict::Verdict;
 
-#[doc(hidden)]
-pub use crate::compat::shrink::*;
-
 const MS: Nanos = 1_000_000;
 
 /// The shortest `run_for` of a scenario. A shorter plan cannot be saved, although a stall may need no time for faults.

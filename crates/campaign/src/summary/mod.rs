@@ -25,9 +25,6 @@ use whitewater_sim::admin_requests::AdminCounts;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, bound_key, check_measure_bound};
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
-#[doc(hidden)]
-pub use crate::compat::summary::*;
-
 /// The result of a scenario over all its runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScenarioStatus {

@@ -83,9 +83,6 @@ use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::verdict::Verdict;
 
-#[doc(hidden)]
-pub use crate::compat::why::*;
-
 /// The largest number of lines in an explanation.
 pub const MAX_LINES: usize = 15;
 

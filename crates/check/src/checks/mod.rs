@@ -61,8 +61,6 @@ use std::ops::RangeInclusive;
 
 #[doc(hidden)]
 pub use crate::checks::lost_state::DurableState;
-#[doc(hidden)]
-pub use crate::compat::checks::*;
 
 /// All checkers of a run, with the data that they share.
 #[derive(Clone, Debug, Default)]

@@ -18,8 +18,6 @@ use crate::property::{Property, PropertyClass};
 use crate::types::At;
 
 #[doc(hidden)]
-pub use crate::compat::finding::*;
-#[doc(hidden)]
 pub use crate::finding::sentence::specific_heading;
 
 /// One observation in a violation report: a sentence, and the step at which it became true.

@@ -33,9 +33,6 @@ pub use registers::without_appends;
 use crate::operation::{Operation, Value};
 use std::collections::BTreeMap;
 
-#[doc(hidden)]
-pub use crate::compat::linearize::*;
-
 /// The max number of already linearized calls that [`HistoryVerdict::Illegal`] reports as context.
 const MAX_PRECEDING_CALLS: usize = 4;
 

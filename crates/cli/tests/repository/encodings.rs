@@ -119,11 +119,7 @@ fn only_one_module_parses_the_strings_that_identify_expectations() {
         let is_production_code = path.split('/').nth(1) == Some("src") && !path.ends_with("/tests.rs");
         let is_simulator_dependency =
             ["raft/", "check/", "scenario/"].iter().any(|folder| path.starts_with(folder));
-        if is_production_code
-            && !is_simulator_dependency
-            && path != EXPECTATION_KEY_MODULE
-            && !path.ends_with("/compat.rs")
-        {
+        if is_production_code && !is_simulator_dependency && path != EXPECTATION_KEY_MODULE {
             let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
             offending_lines.extend(matching_lines(path, code, |line| {
                 inspects_expectation_key(line, &key_constant_names)

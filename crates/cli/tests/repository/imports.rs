@@ -43,8 +43,7 @@ fn sorted_dir_entries(folder: &Path) -> Vec<PathBuf> {
 /// The path of a module within its crate, as one string per `::` segment.
 type ModulePath = Vec<String>;
 
-/// Collects the source of every module under `path` into `modules`. Omits comments, unit tests, and
-/// `compat.rs`, which holds only aliases for renamed items.
+/// Collects the source of every module under `path` into `modules`. Omits comments and unit tests.
 fn collect_sources(path: &Path, module: &[String], modules: &mut BTreeMap<ModulePath, String>) {
     for path in sorted_dir_entries(path) {
         let name = path.file_stem().unwrap().to_str().unwrap();
@@ -52,7 +51,7 @@ fn collect_sources(path: &Path, module: &[String], modules: &mut BTreeMap<Module
         if path.is_dir() {
             collect_sources(&path, &submodule, modules);
         } else if path.extension().is_some_and(|extension| extension == "rs")
-            && !["tests", "main", "compat"].contains(&name)
+            && !["tests", "main"].contains(&name)
         {
             let text = fs::read_to_string(&path).unwrap();
             let lines = text.split("#[cfg(test)]\nmod tests {").next().unwrap().lines();

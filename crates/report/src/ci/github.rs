@@ -10,9 +10,6 @@ use crate::text::format::pluralize;
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::Summary;
 
-#[doc(hidden)]
-pub use crate::compat::github::*;
-
 /// The maximum number of errors to report, because GitHub shows only ten per workflow step.
 const MAX_ANNOTATIONS: usize = 10;
 

@@ -18,9 +18,6 @@ use whitewater_components::internal::{ComponentResults, ScenarioResults};
 use whitewater_scenario::internal::Measurements;
 use whitewater_scenario::measure::Histogram;
 
-#[doc(hidden)]
-pub use crate::compat::markdown::*;
-
 /// The largest job summary that GitHub shows, in bytes.
 pub const MAX_SUMMARY_BYTES: usize = 1 << 20;
 

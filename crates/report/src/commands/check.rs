@@ -7,9 +7,6 @@ use serde::Serialize;
 use unicode_width::UnicodeWidthStr;
 use whitewater_scenario::scenario::{Scenario, Seeds};
 
-#[doc(hidden)]
-pub use crate::compat::check::*;
-
 /// An error or a warning about a scenario file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct FileDiagnostic {

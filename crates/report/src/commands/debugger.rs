@@ -25,9 +25,6 @@ use whitewater_sim::expectations::format_duration;
 use whitewater_sim::trace::{DiskState, Record};
 use whitewater_sim::verdict::Verdict;
 
-#[doc(hidden)]
-pub use crate::compat::debugger::*;
-
 /// The maximum number of trace lines or log entries that one debugger response shows.
 const MAX_RESPONSE_LINES: usize = 20;
 

@@ -17,9 +17,6 @@ use whitewater_check::property::Property;
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::explore::{Bounds, Granularity, ScheduleProgress};
 
-#[doc(hidden)]
-pub use crate::compat::explore::*;
-
 /// The value of the `format` field in the JSON output of `whitewater explore`.
 const FORMAT_NAME: &str = "whitewater/explored";
 

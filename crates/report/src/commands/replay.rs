@@ -19,9 +19,6 @@ use whitewater_check::property::Property;
 use whitewater_scenario::ladder::{Divergence, LIMITED_STEPS};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 
-#[doc(hidden)]
-pub use crate::compat::replay::*;
-
 /// The value of the `format` field in the JSON output of `whitewater replay`.
 const FORMAT_NAME: &str = "whitewater/replay";
 

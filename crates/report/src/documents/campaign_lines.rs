@@ -19,9 +19,6 @@ use whitewater_campaign::summary::Summary;
 use whitewater_check::property::Property;
 use whitewater_components::internal::ComponentResults;
 
-#[doc(hidden)]
-pub use crate::compat::campaign_lines::*;
-
 /// The value of the `format` field in the JSON output of a campaign.
 pub(crate) const FORMAT_NAME: &str = "whitewater/campaign";
 

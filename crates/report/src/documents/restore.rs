@@ -49,9 +49,6 @@ use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::admin_requests::{AdminCounts, AdminOutcomes};
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
-#[doc(hidden)]
-pub use crate::compat::restore::*;
-
 #[derive(Deserialize)]
 struct FormatHeader {
     format: String,

@@ -26,9 +26,6 @@ use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::internal::Measurements;
 use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
 
-#[doc(hidden)]
-pub use crate::compat::run_json::*;
-
 /// The value of the `format` field in the JSON output of `whitewater run`.
 const FORMAT_NAME: &str = "whitewater/run";
 

@@ -32,9 +32,6 @@ use whitewater_check::observe::Role;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_sim::trace::{Record, RecordKind};
 
-#[doc(hidden)]
-pub use crate::compat::export_chrome::*;
-
 /// Added to a node's base thread ID to get the Perfetto track that shows the node's Raft role.
 const ROLE_TID_OFFSET: u32 = 1;
 /// Added to a node's base thread ID to get the Perfetto track that shows the node's steps.

@@ -18,9 +18,6 @@ use whitewater_check::property::Property;
 use whitewater_components::internal::{ComponentResults, ScenarioResults};
 use whitewater_scenario::internal::MeasureName;
 
-#[doc(hidden)]
-pub use crate::compat::html_campaign::*;
-
 const PAGE_SCRIPT: &str =
     concat!(include_str!("../../page/run/data.js"), include_str!("../../page/campaign.js"));
 const STYLESHEET: &str =

@@ -39,9 +39,6 @@ use whitewater_campaign::why::Explanation;
 use whitewater_check::property::Property;
 use whitewater_sim::verdict::Verdict;
 
-#[doc(hidden)]
-pub use crate::compat::html::*;
-
 /// The maximum number of trace lines in the plain-text view of a run page.
 const MAX_TRACE_LINES: usize = 1000;
 

@@ -11,9 +11,6 @@ use whitewater_campaign::shard::Shard;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_components::internal::{ComponentKind, kinds};
 
-#[doc(hidden)]
-pub use crate::compat::merge::*;
-
 /// Merges the results of several shards into one result. Each input comes with a name, such as a file
 /// name, for error messages.
 ///

@@ -4,9 +4,6 @@
 use crate::text::format::{format_number, pluralize};
 use std::fmt::Write;
 
-#[doc(hidden)]
-pub use crate::compat::figure::*;
-
 /// Nanoseconds in a millisecond. Tables are in milliseconds.
 const NANOS_PER_MS: f64 = 1e6;
 

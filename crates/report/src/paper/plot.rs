@@ -7,9 +7,6 @@
 use crate::text::format::escape_xml;
 use std::fmt::Write;
 
-#[doc(hidden)]
-pub use crate::compat::plot::*;
-
 /// Nanoseconds in a millisecond.
 const NANOS_PER_MS: f64 = 1e6;
 

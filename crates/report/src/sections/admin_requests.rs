@@ -7,9 +7,6 @@ use serde::{Deserialize, Serialize};
 use whitewater_campaign::summary::Summary;
 use whitewater_sim::admin_requests::{AdminCounts, AdminOutcomes};
 
-#[doc(hidden)]
-pub use crate::compat::admin_requests::*;
-
 /// The outcome counts of a scenario's leadership transfers or membership changes.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct AdminOutcomesJson {

@@ -22,9 +22,6 @@ use whitewater_check::types::{At, NodeId};
 use whitewater_sim::verdict::Outcome;
 use whitewater_sim::verdict::Verdict;
 
-#[doc(hidden)]
-pub use crate::compat::explanation::*;
-
 /// The value of the `format` field in the JSON output of `whitewater why`.
 const JSON_FORMAT_NAME: &str = "whitewater/why";
 

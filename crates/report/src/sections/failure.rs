@@ -26,9 +26,6 @@ use whitewater_sim::internal::{ExpectationKind, unexpected_stall};
 use whitewater_sim::trace::NodeLog;
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
-#[doc(hidden)]
-pub use crate::compat::failure::*;
-
 /// How much of a failing run's trace the text report prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TraceMode {

@@ -26,9 +26,6 @@ use whitewater_check::property::Property;
 use whitewater_sim::internal::expectation_title;
 use whitewater_sim::internal::{ExpectationKind, capacity_heading, read_unmet_fact};
 
-#[doc(hidden)]
-pub use crate::compat::failure_groups::*;
-
 /// A failure saved by an earlier campaign, and the result of replaying it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RetriedFailure {

@@ -19,9 +19,6 @@ use whitewater_sim::internal::expectation_title;
 use whitewater_sim::trace::NodeLog;
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
-#[doc(hidden)]
-pub use crate::compat::scenario::*;
-
 /// The verbosity of the text output.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verbosity {

@@ -15,9 +15,6 @@ use whitewater_scenario::plan::{Plan, TimelineEntry, Trigger};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::expectations::format_duration;
 
-#[doc(hidden)]
-pub use crate::compat::shrunk::*;
-
 /// The value of the `format` field in the JSON output of `whitewater shrink`.
 const JSON_FORMAT_NAME: &str = "whitewater/shrink";
 

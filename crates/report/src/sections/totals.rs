@@ -13,9 +13,6 @@ use whitewater_scenario::family::Family;
 use whitewater_scenario::internal::{LinkEffect, action_of, chaos_actions};
 use whitewater_scenario::plan::{Action, AdminRequest, Interference, TrafficAction};
 
-#[doc(hidden)]
-pub use crate::compat::totals::*;
-
 /// The notable events (coverage markers) that the `Total:` line counts, each with its printed noun.
 const TOTAL_LINE_EVENTS: [(Marker, &str); 4] = [
     (Marker::LeaderElected, "leader"),

@@ -5,9 +5,6 @@ use whitewater_campaign::internal as shared;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::scenario::is_terminal_control;
 
-#[doc(hidden)]
-pub use crate::compat::format::*;
-
 /// A number with commas between thousands, such as `18,904`.
 #[must_use]
 pub fn format_number(number: impl Into<u128>) -> String {

@@ -5,9 +5,6 @@ use crate::text::format::sanitize;
 use std::fmt;
 use unicode_width::UnicodeWidthStr;
 
-#[doc(hidden)]
-pub use crate::compat::styled::*;
-
 /// The maximum line width of a list, in characters.
 const MAX_LIST_WIDTH: usize = 108;
 

@@ -16,9 +16,6 @@ use whitewater_sim::decoded::LinkState;
 use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::{Outcome, Verdict};
 
-#[doc(hidden)]
-pub use crate::compat::events::*;
-
 /// The value of the `format` field in the header line of a JSON trace.
 const JSON_FORMAT_NAME: &str = "whitewater/events";
 

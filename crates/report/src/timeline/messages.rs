@@ -9,9 +9,6 @@ use whitewater_check::observe::Kind;
 use whitewater_check::types::NodeId;
 use whitewater_sim::trace::{Record, RecordKind};
 
-#[doc(hidden)]
-pub use crate::compat::messages::*;
-
 /// The delivery outcome of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Delivery {

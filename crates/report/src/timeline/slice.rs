@@ -13,9 +13,6 @@ use whitewater_check::types::NodeId;
 use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::Verdict;
 
-#[doc(hidden)]
-pub use crate::compat::slice::*;
-
 /// How many steps back the diagram follows the chain of causes from each step that it shows.
 pub(crate) const MAX_CAUSE_DEPTH: usize = 2;
 

@@ -10,9 +10,6 @@ use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, Nanos};
 
-#[doc(hidden)]
-pub use crate::compat::scenario_capsule::*;
-
 /// The failure recorded in a capsule (a saved failing run).
 #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with `property`, `step` and `digest`")]

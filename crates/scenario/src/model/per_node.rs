@@ -9,9 +9,6 @@ use crate::syntax::lexer::parse_node_name;
 use std::borrow::Cow;
 use whitewater_check::types::NodeId;
 
-#[doc(hidden)]
-pub use crate::compat::per_node::*;
-
 /// Splits a name such as `n3.pre_vote` into the node and the option or bug name. Returns `None` if
 /// the name has no node prefix, and so applies to the whole cluster.
 #[must_use]

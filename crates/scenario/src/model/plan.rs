@@ -20,9 +20,6 @@ use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Nanos, Term};
 
-#[doc(hidden)]
-pub use crate::compat::plan::*;
-
 /// Everything that one run needs, except for the code of the system under test.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Plan {
@@ -145,10 +142,6 @@ pub const EXTERNAL_SYSTEM: &str = "program";
 /// configuration, and the other nodes start with no configuration. Without this option, membership
 /// is fixed and includes all nodes.
 pub const MEMBERS_OPTION: &str = "members";
-
-/// A deprecated alias of [`SystemConfig`].
-#[deprecated(note = "use `SystemConfig`")]
-pub type SystemChoice = SystemConfig;
 
 /// The timeouts of the cluster, in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -46,9 +46,6 @@ use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, Nanos, NodeId, Term};
 
-#[doc(hidden)]
-pub use crate::compat::predicate::*;
-
 pub(crate) const ALWAYS_FALSE: Predicate = Predicate::Count(NodeGroup::Up, CompareOp::Below, 0);
 
 /// The state of a node that predicates can read.

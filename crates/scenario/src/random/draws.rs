@@ -11,9 +11,6 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 use whitewater_check::types::NodeId;
 
-#[doc(hidden)]
-pub use crate::compat::draws::*;
-
 /// What a random key is used for. The discriminants determine the random numbers of every seed, so
 /// new variants may be added, but existing ones must never be renumbered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -38,9 +38,6 @@ use crate::syntax::setting::Setting;
 use std::collections::BTreeMap;
 use whitewater_check::exemptions::Exemptions;
 
-#[doc(hidden)]
-pub use crate::compat::scenario::*;
-
 /// For a scenario with random faults, the default number of runs needed before an unmet `sometimes`
 /// or `measured` expectation fails the scenario.
 const MIN_RUNS_WITH_CHAOS: u64 = 20;

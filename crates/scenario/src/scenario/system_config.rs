@@ -13,9 +13,6 @@ use crate::syntax::spans::JsonNode;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-#[doc(hidden)]
-pub use crate::compat::scenario_system_config::*;
-
 /// The maximum number of values of one random option that `Scenario::system_configs` returns.
 const MAX_VALUES_PER_OPTION: usize = 100;
 

@@ -3,9 +3,6 @@
 
 use std::fmt;
 
-#[doc(hidden)]
-pub use crate::compat::scenario_encoding::*;
-
 /// An error in decoding a file's bytes as text, with the position of the first invalid character.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EncodingError {

@@ -43,9 +43,6 @@ use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::Plan;
 
-#[doc(hidden)]
-pub use crate::compat::explore::*;
-
 /// Limits on the events in one schedule. Any message may be delayed or lost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Bounds {

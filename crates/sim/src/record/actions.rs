@@ -19,9 +19,6 @@ use whitewater_scenario::plan::{
     Trigger,
 };
 
-#[doc(hidden)]
-pub use crate::compat::actions::*;
-
 /// The actions that reproduce a run without random draws.
 #[derive(Clone, Debug, Default)]
 pub struct ActionLog {

@@ -9,9 +9,6 @@ use crate::record::trace::{Record, RecordKind};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageName};
 
-#[doc(hidden)]
-pub use crate::compat::admin_requests::*;
-
 /// An admin request or its outcome, as recorded in the trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AdminEvent {

@@ -7,9 +7,6 @@ use crate::contract_types::HardState;
 use whitewater_check::observe::MessageInfo;
 use whitewater_check::types::{Entry, Index, Term};
 
-#[doc(hidden)]
-pub use crate::compat::contents::*;
-
 /// The data that belongs to one trace record but does not fit in the record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecordContent {

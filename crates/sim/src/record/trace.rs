@@ -10,9 +10,6 @@ use whitewater_scenario::plan::Direction;
 
 pub use crate::record::node_log::{LogLine, NodeLog};
 
-#[doc(hidden)]
-pub use crate::compat::trace::*;
-
 /// The kind of a trace record. Each variant documents how it uses the record's `a` and `b` fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordKind {

@@ -388,10 +388,6 @@ pub struct StartState<'a> {
     pub torn: Option<TornRecord<'a>>,
 }
 
-/// The former name of [`StartState`].
-#[deprecated(note = "use `StartState`")]
-pub type Boot<'a> = StartState<'a>;
-
 /// The error returned when a system does not support an option, bug or ability that a scenario needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unsupported(pub String);

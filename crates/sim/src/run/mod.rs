@@ -42,9 +42,6 @@ use whitewater_check::types::Nanos;
 use whitewater_scenario::ladder::LIMITED_STEPS;
 use whitewater_scenario::plan::{Expect, Plan};
 
-#[doc(hidden)]
-pub use crate::compat::run::*;
-
 /// No run has more events than this, because steps, messages and queued events are numbered with 32 bits.
 const MAX_EVENTS: u64 = 4_000_000_000;
 
@@ -301,10 +298,6 @@ pub struct Simulation<S: System> {
     last_run: RunDetails,
     open_questions: OpenQuestions,
 }
-
-/// The former name of [`Simulation`].
-#[deprecated(note = "use `Simulation`")]
-pub type Course<S> = Simulation<S>;
 
 impl<S: System> Simulation<S> {
     /// Creates a runner.

@@ -19,9 +19,6 @@ use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::{Bound, Expect, Quantifier};
 use whitewater_scenario::predicate::Condition;
 
-#[doc(hidden)]
-pub use crate::compat::expectations::*;
-
 /// The key of the results of this expectation.
 #[doc(hidden)]
 #[must_use]

@@ -19,9 +19,6 @@ use whitewater_check::property::{Property, PropertyClass};
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::SystemConfig;
 
-#[doc(hidden)]
-pub use crate::compat::panic::*;
-
 /// The maximum number of log entries, counted from the end of a replica's log, that are read again
 /// to find out whether the replica panics.
 const MAX_REREAD_ENTRIES: usize = 1 << 20;

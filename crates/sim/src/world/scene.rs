@@ -27,9 +27,6 @@ use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress};
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::predicate::{self, Predicate};
 
-#[doc(hidden)]
-pub use crate::compat::scene::*;
-
 /// A generous bound on how many entries an unfinished step may have appended to a log.
 const MAX_ENTRIES_PER_STEP: u64 = 1 << 16;
 

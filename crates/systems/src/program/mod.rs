@@ -50,9 +50,6 @@ pub use crate::program::link::{
 };
 pub use crate::program::protocol::schema;
 
-#[doc(hidden)]
-pub use crate::compat::program::*;
-
 /// The system name by which scenario files refer to the external program.
 pub const NAME: &str = EXTERNAL_SYSTEM;
 

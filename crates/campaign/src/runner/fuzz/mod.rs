@@ -35,9 +35,6 @@ use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
 
-#[doc(hidden)]
-pub use crate::compat::fuzz::*;
-
 /// One scenario of a fuzzing campaign, with its seeds and the system to run it on.
 #[derive(Clone, Debug)]
 pub struct Job {
@@ -61,13 +58,6 @@ impl Job {
     pub fn batch(&self) -> Batch<'_> {
         let Self { scenario, seeds, overrides, runner, .. } = self;
         Batch { scenario, seeds: *seeds, overrides, runner: *runner }
-    }
-
-    /// A deprecated alias of [`Job::batch`].
-    #[deprecated(note = "use `batch`")]
-    #[must_use]
-    pub fn leg(&self) -> Batch<'_> {
-        self.batch()
     }
 }
 

@@ -23,9 +23,6 @@ use crate::operation::Operation;
 use frontier::WorkBudget;
 use std::collections::BTreeMap;
 
-#[doc(hidden)]
-pub use crate::compat::linearize_imported::*;
-
 /// The step budget per operation for the first, quick search, which accepts most linearizable
 /// histories.
 const QUICK_SEARCH_STEPS_PER_OP: u64 = 16;

@@ -15,9 +15,6 @@ use whitewater_campaign::zoo::{CampaignResult, Detection, DetectionResults, Dete
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_sim::verdict::ExpectationResult;
 
-#[doc(hidden)]
-pub use crate::compat::zoo::*;
-
 /// A planted bug and the results of the campaigns that searched for it.
 #[derive(Clone, Debug)]
 pub struct BugResult {

@@ -37,9 +37,6 @@ use request::{FailedWrite, Request, replace_times_with_ranks};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-#[doc(hidden)]
-pub use crate::compat::history_import::*;
-
 /// The maximum length of an error message, in characters.
 const MAX_MESSAGE_CHARS: usize = 300;
 

@@ -27,9 +27,6 @@ use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{NodeLog, Record, RecordKind};
 
-#[doc(hidden)]
-pub use crate::compat::columns::*;
-
 /// The maximum cluster size for which each node gets its own column.
 const MAX_NODE_COLUMNS: usize = 9;
 

@@ -21,9 +21,6 @@ use whitewater_sim::decoded::{LinkState, TraceEvent, TracedMessage};
 use whitewater_sim::trace::{LogLine, NodeLog, Record, RecordKind};
 use whitewater_sim::verdict::Verdict;
 
-#[doc(hidden)]
-pub use crate::compat::trace::*;
-
 /// The column headings for the lines of [`trace_line_at`].
 pub(crate) const TRACE_COLUMN_HEADINGS: &str = "        time    step  node event";
 

@@ -8,8 +8,7 @@ use crate::node::process::DeferredEffect;
 use crate::replica::Replica;
 use whitewater_check::types::{Entry, Index};
 
-#[expect(clippy::elidable_lifetime_names, reason = "the listing of the released API has this name")]
-impl<'w, R: Replica> Effects<'w, R> {
+impl<R: Replica> Effects<'_, R> {
     /// Stores opaque metadata, for libraries that persist more than the term, vote and log. Replaces any
     /// previous metadata. Read it after a restart with [`Effects::kept`].
     ///

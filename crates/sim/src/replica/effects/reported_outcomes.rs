@@ -9,8 +9,7 @@ use whitewater_check::checks::ReportedTransferOutcome;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Index, NodeId};
 
-#[expect(clippy::elidable_lifetime_names, reason = "the listing of the released API has this name")]
-impl<'w, R: Replica> Effects<'w, R> {
+impl<R: Replica> Effects<'_, R> {
     /// Reports that the node adds chunk `number` of `count`, counted from 1, to the snapshot that it is
     /// assembling. `last_index` identifies the snapshot that the chunk came from.
     ///

@@ -41,9 +41,6 @@ use whitewater_check::types::Command;
 use whitewater_raft::rules::{FeatureRules, Rules};
 use whitewater_sim::replica::Unsupported;
 
-#[doc(hidden)]
-pub use crate::compat::bugs::*;
-
 /// The name of the built-in Raft, the only system in which bugs can be planted.
 pub const SYSTEM: &str = "whitewater";
 
