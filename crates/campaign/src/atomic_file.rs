@@ -6,13 +6,17 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, IntoInnerError, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use tempfile::{Builder, NamedTempFile};
 
 const TEMP_SUFFIX: &str = ".part";
 
+/// The max length of a chain of symbolic links to follow.
+const MAX_SYMLINKS: usize = 40;
+
 /// Atomically replaces the content of `file` with `bytes`. After a crash, `file` has either the old
-/// or the new content, and a temporary file may remain in the same folder.
+/// or the new content, and a temporary file may remain in the same folder. An existing file keeps its mode, and a
+/// symbolic link stays a link.
 ///
 /// # Errors
 ///
@@ -30,11 +34,63 @@ pub fn write_with(
     file: &Path,
     write_content: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
 ) -> io::Result<()> {
-    let (out, temp_path) = create_temp_file(file)?.into_parts();
+    let file = resolve_symlinks(file)?;
+    let (out, temp_path) = create_temp_file(&file)?.into_parts();
+    // This precedes the content, which others may not be allowed to read.
+    if let Ok(old) = fs::metadata(&file) {
+        copy_access(&old, &out)?;
+    }
     let mut out = BufWriter::new(out);
     write_content(&mut out)?;
     out.into_inner().map_err(IntoInnerError::into_error)?.sync_all()?;
     Ok(temp_path.persist(file)?)
+}
+
+fn copy_access(old: &fs::Metadata, new: &File) -> io::Result<()> {
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::{MetadataExt, fchown};
+        // Only root may give a file away, as it should in a container that works on a user's checkout.
+        _ = fchown(new, Some(old.uid()), Some(old.gid())).or_else(|_| fchown(new, None, Some(old.gid())));
+    }
+    // A file system without modes rejects the call, and shows the same mode for every file.
+    if new.metadata()?.permissions() == old.permissions() {
+        return Ok(());
+    }
+    new.set_permissions(old.permissions())
+}
+
+/// Waits until no other process is updating `file`. Hold the result from reading the file until it is written, so
+/// that no concurrent update is lost.
+///
+/// # Errors
+///
+/// Returns an error if the lock cannot be taken.
+pub fn lock_for_update(file: &Path) -> io::Result<File> {
+    // The file itself cannot carry the lock, because it may not exist, and each write replaces it.
+    let folder = resolve_symlinks(file)?.with_file_name(".").canonicalize()?;
+    let lock = if cfg!(unix) {
+        File::open(folder)?
+    } else {
+        // Windows cannot lock a folder.
+        let checksum = crc32fast::hash(folder.as_os_str().as_encoded_bytes());
+        let path = std::env::temp_dir().join(format!("whitewater-{checksum:08x}.lock"));
+        File::options().write(true).create(true).truncate(false).open(path)?
+    };
+    lock.lock()?;
+    Ok(lock)
+}
+
+/// Resolves symbolic links, even if the final target does not exist.
+fn resolve_symlinks(file: &Path) -> io::Result<PathBuf> {
+    let mut file = file.to_owned();
+    for _ in 0..MAX_SYMLINKS {
+        match fs::read_link(&file) {
+            Ok(target) => file = file.with_file_name(target),
+            Err(_) => return Ok(file),
+        }
+    }
+    Err(io::Error::other("too many levels of symbolic links"))
 }
 
 /// Prepares a folder for output before the work starts: creates it, removes temporary files of earlier processes, and
@@ -55,7 +111,7 @@ pub fn prepare_folder(folder: &Path) -> io::Result<()> {
 ///
 /// Returns an error if a temporary file cannot be created beside `file`.
 pub fn check_writable(file: &Path) -> io::Result<()> {
-    create_temp_file(file)?.close()
+    create_temp_file(&resolve_symlinks(file)?)?.close()
 }
 
 /// Removes the temporary files of processes that have ended.
@@ -109,7 +165,6 @@ fn create_temp_file(file: &Path) -> io::Result<NamedTempFile> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::path::PathBuf;
 
     #[test]
     fn written_file_has_default_permissions() {

@@ -81,10 +81,8 @@ fn refresh_client(client: &CopiedClient, print_line: &mut impl FnMut(&str)) -> R
 }
 
 fn replace_file(file: &Path, text: &str) -> io::Result<()> {
-    let old_metadata = file.metadata();
     file.parent().map_or(Ok(()), fs::create_dir_all)?;
-    write(file, text)?;
-    old_metadata.map_or(Ok(()), |metadata| fs::set_permissions(file, metadata.permissions()))
+    write(file, text)
 }
 
 fn is_behind_link(folder: &Path, path: &str) -> bool {

@@ -34,14 +34,15 @@ impl BaselineSlot {
         Ok(self.read_file()?.systems.remove(&self.key))
     }
 
-    /// Replaces the baseline. It reads the file again, because another test may have recorded meanwhile.
-    pub(crate) fn write(&self, baseline: Baseline) -> Result<(), CliError> {
+    /// Replaces the baseline with what `change` makes of the stored one, which another command may have recorded
+    /// since this one started.
+    pub(crate) fn update(&self, change: impl FnOnce(Option<Baseline>) -> Baseline) -> Result<(), CliError> {
+        let failed = |error| write_error(&self.file.display().to_string(), &error);
+        let _lock = atomic_file::lock_for_update(&self.file).map_err(failed)?;
         let mut file = self.read_file()?;
+        let baseline = change(file.systems.remove(&self.key));
         file.systems.insert(self.key.clone(), baseline);
-        // A symbolic link must not be replaced.
-        let path = self.file.canonicalize().unwrap_or_else(|_| self.file.clone());
-        atomic_file::write(&path, file.to_text())
-            .map_err(|error| write_error(&self.file.display().to_string(), &error))
+        atomic_file::write(&self.file, file.to_text()).map_err(failed)
     }
 
     fn read_file(&self) -> Result<BaselineFile, CliError> {

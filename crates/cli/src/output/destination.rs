@@ -5,16 +5,12 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-/// The max length of a chain of symbolic links to follow.
-const MAX_SYMLINKS: usize = 40;
-
 /// Where output is written: a stream, or a file that is buffered until the end.
 pub(crate) enum OutputDestination {
     /// Written immediately: standard output, a device or a pipe.
     Stream(Box<dyn Write>),
     /// Buffered in memory, and written to a file at the end.
     BufferedFile {
-        /// The path of the file, with all links resolved.
         file: PathBuf,
         /// The output buffered so far.
         bytes: Vec<u8>,
@@ -33,9 +29,8 @@ impl OutputDestination {
         if fs::metadata(file).is_ok_and(|metadata| !metadata.is_file()) {
             return Ok(Self::Stream(Box::new(File::options().write(true).open(file)?)));
         }
-        let file = resolve_symlinks(file)?;
-        check_writable(&file)?;
-        Ok(Self::BufferedFile { file, bytes: Vec::new() })
+        check_writable(file)?;
+        Ok(Self::BufferedFile { file: file.to_owned(), bytes: Vec::new() })
     }
 
     /// Writes bytes to the stream, or appends them to the file's buffer.
@@ -61,16 +56,4 @@ impl OutputDestination {
             Self::Stream(_) => Ok(()),
         }
     }
-}
-
-/// Resolves symbolic links, even if the final target does not exist.
-fn resolve_symlinks(file: &Path) -> io::Result<PathBuf> {
-    let mut file = file.to_owned();
-    for _ in 0..MAX_SYMLINKS {
-        match fs::read_link(&file) {
-            Ok(target) => file = file.parent().unwrap_or(Path::new("")).join(target),
-            Err(_) => return Ok(file),
-        }
-    }
-    Err(io::Error::other("too many levels of symbolic links"))
 }

@@ -120,8 +120,8 @@ impl BaselineUse {
     }
 
     /// Writes the baseline, if that was requested and the results are fit for it.
-    pub(super) fn save(self, report: &TestReport) -> Result<(), CliError> {
-        let Self::Record(slot, mut baseline) = self else { return Ok(()) };
+    pub(super) fn save(self, report: &TestReport, is_filtered: bool) -> Result<(), CliError> {
+        let Self::Record(slot, baseline) = self else { return Ok(()) };
         let file = slot.file.display();
         let mut results = report.record.results();
         results.retain(|(subject, summary)| takes_part_in_baseline(subject) && summary.totals.runs > 0);
@@ -136,10 +136,14 @@ impl BaselineUse {
                 "{file} was not written, because {name} failed; fix that, or list it as a known failure"
             ));
         } else {
-            for (subject, summary) in &results {
-                baseline.record(subject, summary);
-            }
-            slot.write(baseline)?;
+            slot.update(|stored| {
+                // The scenarios that were not selected keep their values, also those that were recorded meanwhile.
+                let mut baseline = stored.filter(|_| is_filtered).unwrap_or(baseline);
+                for (subject, summary) in &results {
+                    baseline.record(subject, summary);
+                }
+                baseline
+            })?;
             eprint(format_args!(
                 "Recorded {} in {file}; commit it",
                 pluralize(results.len() as u64, "scenario")

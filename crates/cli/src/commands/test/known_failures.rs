@@ -55,6 +55,7 @@ pub(super) fn record_known_failures(
         }
         causes.replaces.clone_from(&search.causes.replaces);
     }
+    let lock = atomic_file::lock_for_update(&project.file).map_err(|error| write_error(&file, &error))?;
     // Read the project file again: it may have been edited while the suite ran, which can take hours.
     let text = read(&project.file).map_err(|error| CliError::diagnostics([error]))?;
     let (text, change_messages) =
@@ -62,9 +63,8 @@ pub(super) fn record_known_failures(
             report.frequency_of(cause, runs)
         })
         .map_err(|error| CliError::usage(format!("cannot update {file}: {error}")))?;
-    // If the project file is a symbolic link, write to its target, so that the link is not replaced.
-    let resolved_path = project.file.canonicalize().unwrap_or_else(|_| project.file.clone());
-    atomic_file::write(&resolved_path, text).map_err(|error| write_error(&file, &error))?;
+    atomic_file::write(&project.file, text).map_err(|error| write_error(&file, &error))?;
+    drop(lock);
     change_messages.iter().for_each(|message| eprint(printable(message)));
     eprint(format_args!("Recorded the known failures in {file}; review the change, and give each a reason"));
     if let Some(search) = search {

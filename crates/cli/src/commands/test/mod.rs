@@ -118,7 +118,7 @@ pub(crate) fn test(
             record_known_failures(report, project, jobs, fuzz_options(&fuzz_args), global_args, stop_flag)?;
         }
         save_regressions(report, global_args)?;
-        baseline.save(report)
+        baseline.save(report, !test_args.only.is_empty())
     })
 }
 
