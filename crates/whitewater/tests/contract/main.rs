@@ -12,6 +12,7 @@ mod check_quorum;
 mod combined_faults;
 mod connections;
 mod digest;
+mod documented_names;
 mod explore;
 mod faults;
 mod liveness_probes;
