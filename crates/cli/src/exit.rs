@@ -3,7 +3,6 @@
 use std::fmt;
 use whitewater_check::property::Property;
 use whitewater_report::test_report::Status;
-use whitewater_report::totals::Tally;
 
 /// The result of the command, which decides its exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,13 +45,6 @@ impl Exit {
             Self::Output => 74,
             Self::Interrupted => 130,
         }
-    }
-
-    /// The combined result of all scenarios. The most severe failure wins: nondeterminism, then
-    /// violations, then unmet expectations.
-    #[must_use]
-    pub fn of(scenario_counts: &Tally, interrupted: bool) -> Self {
-        if interrupted { Self::Interrupted } else { Status::of_scenarios(scenario_counts).into() }
     }
 
     /// Returns the exit status for a run that violates `property`.
@@ -100,22 +92,10 @@ mod tests {
 
     #[test]
     fn most_severe_failure_decides_the_exit_code() {
-        let no_scenarios = Tally::default();
-        let all_passed = Tally { scenarios: 2, held: 2, ..no_scenarios };
-        let with_unmet_expectation = Tally { scenarios: 3, unmet: 1, ..all_passed };
-        let with_violation = Tally { scenarios: 4, violated: 1, ..with_unmet_expectation };
-        let with_nondeterminism = Tally { scenarios: 5, differing: 1, ..with_violation };
-        let codes = [no_scenarios, all_passed, with_unmet_expectation, with_violation, with_nondeterminism]
-            .map(|scenario_counts| Exit::of(&scenario_counts, false).code());
-        assert_eq!(codes, [4, 0, 3, 1, 6]);
-        assert_eq!(Exit::of(&with_nondeterminism, true), Exit::Interrupted);
-    }
-
-    #[test]
-    fn exit_code_is_nothing_ran_only_if_every_scenario_is_skipped() {
-        let scenario_counts = Tally { scenarios: 2, skipped: 2, ..Tally::default() };
-        assert_eq!(Exit::of(&scenario_counts, false), Exit::NothingRan);
-        assert_eq!(Exit::of(&Tally { scenarios: 3, held: 1, ..scenario_counts }, false), Exit::Held);
+        use Status::{Incomplete, Interrupted, Nondeterministic, NothingRan, Passed, Unmet, Violated};
+        let statuses = [Passed, NothingRan, Incomplete, Unmet, Violated, Nondeterministic, Interrupted];
+        assert!(statuses.is_sorted());
+        assert_eq!(statuses.map(|status| Exit::from(status).code()), [0, 4, 3, 3, 1, 6, 130]);
     }
 
     #[test]

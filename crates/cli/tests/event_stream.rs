@@ -146,6 +146,8 @@ fn assert_events_reconstruct_state(scenario_name: &str, seed: u64) -> BTreeMap<S
         file,
         scenario,
         seeds: SeedRange::single(seed),
+        variant: None,
+        is_required: false,
         fixed: false,
         asked: options,
     };

@@ -49,6 +49,8 @@ fn subject(scenario: Scenario) -> Subject {
         file,
         scenario,
         seeds: SeedRange::single(1),
+        variant: None,
+        is_required: false,
         fixed: false,
         asked: CommandOptions::default(),
     }

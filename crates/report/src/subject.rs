@@ -9,7 +9,7 @@ use whitewater_campaign::seeds::SeedRange;
 use whitewater_check::exemptions::ExemptionSource;
 use whitewater_components::internal::kinds;
 use whitewater_scenario::internal::ScenarioExt;
-use whitewater_scenario::internal::described_timeline;
+use whitewater_scenario::internal::{VARIANT_PATH, described_timeline};
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, TimelineEntry};
 use whitewater_scenario::scenario::{Scenario, is_terminal_control};
 
@@ -20,6 +20,11 @@ pub struct Subject {
     pub name: String,
     /// The path of the scenario file, in a form that the user can pass back on the command line.
     pub file: String,
+    /// The variant of that file, if the command runs each as a scenario of its own.
+    pub variant: Option<String>,
+    /// Whether the result must decide the scenario, and each of its faults and expectations. That holds for what the user
+    /// has written, unless the command only shows a run.
+    pub is_required: bool,
     /// The parsed scenario.
     pub scenario: Scenario,
     /// The seeds to run.
@@ -147,6 +152,31 @@ impl fmt::Display for SystemUnderTest {
 }
 
 impl Subject {
+    /// Identifies the scenario within a campaign. The variants of a file share its path.
+    #[must_use]
+    pub fn id(&self) -> String {
+        self.variant.as_ref().map_or_else(|| self.file.clone(), |name| format!("{} ({name})", self.file))
+    }
+
+    /// A comparison selects its variants as `--set` does.
+    pub(crate) fn is_variant(&self) -> bool {
+        self.variant.is_some() || self.overrides_field(VARIANT_PATH)
+    }
+
+    /// Returns true if the user has written the expectations, in the file or with `--set`.
+    pub(crate) fn requires_expectations(&self) -> bool {
+        self.is_required || self.overrides_field("expect")
+    }
+
+    /// Returns true if the user has written the faults, in the file or with `--set`.
+    pub(crate) fn requires_faults(&self) -> bool {
+        self.is_required || self.overrides_field("timeline")
+    }
+
+    fn overrides_field(&self, field: &str) -> bool {
+        self.asked.settings.iter().any(|setting| setting.split(['=', '.', '[']).next() == Some(field))
+    }
+
     /// The command that starts the external program, from `--program` or the project file.
     pub(crate) fn external_program(&self) -> Option<String> {
         self.asked.external_program().or_else(|| self.scenario.project_program().map(str::to_owned))
@@ -200,6 +230,12 @@ impl Subject {
         }
     }
 
+    /// Returns the command that runs `count` seeds of this scenario, from its first one on.
+    pub(crate) fn command_with_more_seeds(&self, count: u64) -> String {
+        let last = self.seeds.first().saturating_add(count - 1);
+        self.format_command("run", &format!("--seeds {}..{last}", last - (count - 1)), "")
+    }
+
     /// Formats the seed range, followed by `(fixed)` if the scenario has a fixed seed.
     #[must_use]
     pub fn seeds(&self) -> String {
@@ -238,6 +274,9 @@ impl Subject {
             &self.asked;
         let mut command_line = format!("{program} {subcommand} {} {seed_args}", shell_quote(&self.file));
         settings.iter().for_each(|setting| command_line += &format!(" --set {}", shell_quote(setting)));
+        if let Some(name) = &self.variant {
+            command_line += &format!(" --set {}", shell_quote(&variant_setting(name)));
+        }
         // Otherwise `run` would compare the variants, none of which is this scenario.
         if !self.scenario.variants().is_empty() {
             command_line += " --set 'variants={}'";
@@ -260,6 +299,19 @@ impl Subject {
         }
         command_line
     }
+}
+
+/// The argument of `--set` that selects a variant.
+#[must_use]
+pub fn variant_setting(name: &str) -> String {
+    format!("{VARIANT_PATH}={}", variant_value(name))
+}
+
+/// A variant's name as the value of a setting. It needs quotes only if it could be read as JSON.
+#[must_use]
+pub fn variant_value(name: &str) -> String {
+    let is_plain = name.starts_with(char::is_alphanumeric) && name.trim() == name;
+    if is_plain { name.to_owned() } else { serde_json::Value::from(name).to_string() }
 }
 
 /// The min and max value of each option of the system under test in these scenarios.
@@ -319,7 +371,16 @@ mod tests {
         let seeds = "3..9".parse().unwrap();
         let text = r#"{ "version": 1, "name": "a", "about": "A.", "nodes": 3, "run_for": "1s" }"#;
         let scenario = Scenario::parse(file, text).unwrap();
-        Subject { name: "a".to_owned(), file: file.to_owned(), scenario, seeds, fixed: false, asked: options }
+        Subject {
+            name: "a".to_owned(),
+            file: file.to_owned(),
+            scenario,
+            seeds,
+            variant: None,
+            is_required: false,
+            fixed: false,
+            asked: options,
+        }
     }
 
     #[test]

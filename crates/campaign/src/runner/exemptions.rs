@@ -115,7 +115,7 @@ pub struct CauseCounts {
     /// earlier release's format. Filled only while the list of known failures is being recorded.
     #[doc(hidden)]
     pub replaces: BTreeMap<Cause, BTreeSet<Cause>>,
-    /// The number of runs with each cause, by the name of their scenario. Filled only while the list of known failures is being recorded.
+    /// The number of a cluster's runs with each known failure, by the name of their scenario.
     #[doc(hidden)]
     pub by_scenario: BTreeMap<(String, Cause), u64>,
     /// What the actions did, by the text of their scenario. Variants share its name, and `Summary` is frozen.
@@ -240,9 +240,9 @@ impl CauseLog {
         }
         if scenario.exemptions().accepts_all_causes() {
             counts.map_legacy_stall_causes(scenario, &causes);
-            for cause in &causes {
-                *counts.by_scenario.entry((scenario.name().to_owned(), cause.clone())).or_default() += 1;
-            }
+        }
+        for cause in causes.iter().filter(|cause| scenario.exemptions().is_known(cause)) {
+            *counts.by_scenario.entry((scenario.name().to_owned(), cause.clone())).or_default() += 1;
         }
         // If a run has failure causes but still passes, all of those causes are known failures.
         counts.known_runs += u64::from(!causes.is_empty() && verdict.outcome() == Outcome::Held);

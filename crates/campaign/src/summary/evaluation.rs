@@ -194,15 +194,6 @@ impl<'a> Evaluation<'a> {
         decided.filter_map(|expectation| Some((expectation.position, expectation.result?)))
     }
 
-    /// The missed expectations that have too few runs to be conclusive, with their measured values.
-    pub fn inconclusive(self) -> impl Iterator<Item = String> {
-        let bounds =
-            self.with_status(ExpectationStatus::Inconclusive).filter_map(|expectation| expectation.result);
-        self.unmet_sometimes(ExpectationStatus::Inconclusive)
-            .map(|key| format!("`{key}`, so far never"))
-            .chain(bounds.map(|result| format!("`{}`, so far {}", result.what, result.measured)))
-    }
-
     /// The expectations that fail the scenario although no run has failed because of them. A bound comes with its result
     /// over all runs.
     pub(crate) fn overall_misses(

@@ -199,7 +199,7 @@ pub(crate) fn build_jobs(scenario_rows: &[PreparedScenario<'_>], report_dir: &Pa
         let schema = subject.scenario.schema();
         Some(Job {
             scenario: subject.scenario.clone(),
-            file: subject.file.clone(),
+            file: subject.id(),
             seeds: batch.seeds,
             overrides: batch.overrides.clone(),
             runner: batch.runner,
@@ -223,7 +223,7 @@ impl WatchdogHooks for ClusterObserver<'_, '_, '_> {
         for failure in self.failure_receiver.try_iter() {
             self.stream.report_failure(&failure);
             let subject =
-                self.rows.iter().map(|row| &row.scenario_info).find(|row| row.file == failure.scenario);
+                self.rows.iter().map(|row| &row.scenario_info).find(|row| row.id() == failure.scenario);
             progress.record_failure(&failure, subject.map(|subject| subject.rerun_command(failure.seed, "")));
         }
     }

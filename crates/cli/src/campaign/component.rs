@@ -49,6 +49,7 @@ impl<'a> ComponentPart<'a> {
             flags: Vec::new(),
             profile: None,
             budget: None,
+            budgeted_runs: None,
             seeds: None,
             first_seed,
             filtered: scenarios.len() < shares.len(),

@@ -75,15 +75,13 @@ impl CampaignFiles {
         scenario_rows: &[PreparedScenario<'_>],
     ) -> (Arc<dyn FuzzListener>, Receiver<FailureGroup>) {
         let (failure_sender, receiver) = channel();
-        let scenarios_by_file = scenario_rows
-            .iter()
-            .map(|row| (row.scenario_info.file.clone(), row.scenario_info.clone()))
-            .collect();
+        let scenarios_by_id =
+            scenario_rows.iter().map(|row| (row.scenario_info.id(), row.scenario_info.clone())).collect();
         (
             Arc::new(CampaignListener {
                 store: self.store.clone(),
                 journal: self.journal.take(),
-                scenarios_by_file,
+                scenarios_by_id,
                 failure_sender,
             }),
             receiver,
@@ -103,7 +101,7 @@ impl CampaignFiles {
 struct CampaignListener {
     store: Option<CapsuleStore>,
     journal: Option<SeedJournal>,
-    scenarios_by_file: BTreeMap<String, Subject>,
+    scenarios_by_id: BTreeMap<String, Subject>,
     failure_sender: Sender<FailureGroup>,
 }
 
@@ -116,7 +114,7 @@ impl FuzzListener for CampaignListener {
     }
 
     fn begins(&self, thread: usize, job: &Job, seed: u64) {
-        if let (Some(journal), Some(scenario_info)) = (&self.journal, self.scenarios_by_file.get(&job.file)) {
+        if let (Some(journal), Some(scenario_info)) = (&self.journal, self.scenarios_by_id.get(&job.file)) {
             journal.record_start(thread, &job.file, seed, &scenario_info.rerun_command(seed, ""));
         }
     }

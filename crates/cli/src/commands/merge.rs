@@ -148,7 +148,7 @@ fn read_report(file: &Path, program: &str) -> Result<(String, TestReport), Strin
 fn copy_capsules(record: &mut Record, folder: &ReportFolder) {
     let Record { subjects: scenarios, groups, earlier: retried_failures, .. } = record;
     for group in groups.iter_mut() {
-        let scenario_info = scenarios.iter().find(|scenario_info| scenario_info.file == group.scenario);
+        let scenario_info = scenarios.iter().find(|scenario_info| scenario_info.id() == group.scenario);
         let schema = scenario_info.and_then(|scenario_info| {
             relative_schema_path(
                 &folder.failures_dir(),

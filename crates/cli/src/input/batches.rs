@@ -105,6 +105,8 @@ impl<'a> PreparedScenario<'a> {
         let mut scenario_info = Subject {
             name: loaded_scenario.name.clone(),
             file: loaded_scenario.file.clone(),
+            variant: loaded_scenario.variant.clone(),
+            is_required: loaded_scenario.is_required,
             scenario: scenario.clone(),
             seeds,
             fixed: ignores_requested_seeds,

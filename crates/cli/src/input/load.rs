@@ -21,6 +21,10 @@ pub(crate) struct LoadedScenario {
     pub(crate) name: String,
     /// The path of the file, or the name of a built-in scenario.
     pub(crate) file: String,
+    /// The variant of that file, if the command runs each as a scenario of its own.
+    pub(crate) variant: Option<String>,
+    /// See [`Subject::is_required`](whitewater_report::subject::Subject::is_required).
+    pub(crate) is_required: bool,
     /// Whether the user named this scenario, and not only its folder.
     pub(crate) is_named_explicitly: bool,
     pub(crate) scenario: Scenario,
@@ -166,9 +170,15 @@ pub(crate) fn from_text(
     let (scenario, skip_reason) = parse_result.map_err(|errors| {
         errors.iter().map(|error| FileError::from_diagnostic(file, error)).collect::<Vec<_>>()
     })?;
+    // A checkout has the built-in scenarios as files. A capsule is the record of a run.
+    let is_written_by_user = !is_built_in
+        && whitewater_built_in::ALL.iter().all(|built_in| built_in.text != text)
+        && scenario.recorded_failure().is_none();
     Ok(LoadedScenario {
         name: scenario.name().to_owned(),
         file: file.to_owned(),
+        variant: None,
+        is_required: is_written_by_user,
         is_named_explicitly: true,
         options_warning: overrides
             .filter(|_| !is_built_in)

@@ -1,9 +1,54 @@
-//! Lists the variants to compare: those of the scenario file, combined with every `--vary`.
+//! Lists the variants to compare: those of the scenario file, combined with every `--vary`. A command that compares
+//! nothing runs each variant of a file as a scenario of its own.
 
-use crate::args::Axis;
+use crate::args::{Axis, OverrideArgs};
 use crate::error::CliError;
-use serde_json::Value;
-use whitewater_scenario::internal::{MAX_VARIANTS, VARIANT_PATH, section_of};
+use crate::input::batches::load_variant;
+use crate::input::load::LoadedScenario;
+use whitewater_report::subject::{variant_setting, variant_value};
+use whitewater_scenario::internal::{MAX_VARIANTS, ScenarioExt, VARIANT_PATH, section_of};
+use whitewater_systems::SystemEntry;
+
+/// Adds the variants of each scenario after it.
+pub(crate) fn with_variants(
+    scenarios: Vec<LoadedScenario>,
+    changes: &OverrideArgs,
+    program: &str,
+    systems: &[SystemEntry],
+) -> Result<Vec<LoadedScenario>, CliError> {
+    let mut all = Vec::new();
+    for base in scenarios {
+        let load = |variant: &String| {
+            let mut changes = changes.clone();
+            let name = variant_scenario_name(base.scenario.name(), variant);
+            changes.settings.extend([variant_setting(variant), format!("name={name}")]);
+            Ok(LoadedScenario {
+                name: format!("{} ({variant})", base.name),
+                variant: Some(variant.clone()),
+                is_named_explicitly: base.is_named_explicitly,
+                ..load_variant(&base.file, &changes, program, systems)?
+            })
+        };
+        let variants: Vec<_> = base.scenario.variants().iter().map(load).collect::<Result<_, CliError>>()?;
+        all.push(base);
+        all.extend(variants);
+    }
+    Ok(all)
+}
+
+/// Capsules, regressions and known failures find their scenario by its name, so each variant needs its own.
+fn variant_scenario_name(base: &str, variant: &str) -> String {
+    const MAX_NAME_LENGTH: usize = 64;
+    let name = format!("{base}/{variant}");
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "-_/".contains(c);
+    if name.len() <= MAX_NAME_LENGTH && name.chars().all(is_allowed) {
+        return name;
+    }
+    // A variant's name may be any text.
+    let hash = format!("-{:08x}", crc32fast::hash(name.as_bytes()));
+    let allowed = name.chars().map(|c| c.to_ascii_lowercase()).filter(|c| is_allowed(*c));
+    allowed.take(MAX_NAME_LENGTH - hash.len()).chain(hash.chars()).collect()
+}
 
 /// One row of a comparison.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -16,17 +61,12 @@ pub(crate) struct VariantChoice {
 
 /// The axes of a comparison: the file's variants, unless `--vary` picks some of them, and then the varied paths.
 pub(crate) fn axes(variant_names: &[String], varied: &[Axis]) -> Vec<Axis> {
-    // A name needs quotes only if it could be read as JSON.
-    let to_value = |name: &String| {
-        let is_plain = name.starts_with(char::is_alphanumeric) && name.trim() == name;
-        if is_plain { name.clone() } else { Value::from(name.as_str()).to_string() }
-    };
     let (mut axes, paths): (Vec<_>, Vec<_>) =
         varied.iter().cloned().partition(|axis| axis.path == VARIANT_PATH);
     if axes.is_empty() && !variant_names.is_empty() {
         axes.push(Axis {
             path: VARIANT_PATH.to_owned(),
-            values: variant_names.iter().map(to_value).collect(),
+            values: variant_names.iter().map(|name| variant_value(name)).collect(),
         });
     }
     axes.extend(paths);

@@ -104,7 +104,7 @@ impl<'a> NdjsonStream<'a> {
     /// Writes the NDJSON line that announces a failed run.
     pub(crate) fn report_failure(&mut self, failure: &FailureGroup) {
         let scenario_info =
-            self.scenarios.iter().find(|scenario_info| scenario_info.file == failure.scenario);
+            self.scenarios.iter().find(|scenario_info| scenario_info.id() == failure.scenario);
         if let (Some(output), Some(scenario_info)) = (&mut self.output, scenario_info) {
             let FailureGroup { seed, property, step, .. } = *failure;
             let capsule = failure.capsule.as_deref();

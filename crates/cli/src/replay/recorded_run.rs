@@ -98,7 +98,15 @@ pub(crate) fn record_capsule(
         failure.property.name().to_owned(),
         CommandOptions { program: program.to_owned(), ..CommandOptions::default() },
     );
-    let scenario_info =
-        Subject { name, file, scenario, seeds: SeedRange::single(seed), fixed: true, asked: options };
+    let scenario_info = Subject {
+        name,
+        file,
+        scenario,
+        seeds: SeedRange::single(seed),
+        variant: None,
+        is_required: false,
+        fixed: true,
+        asked: options,
+    };
     record_for(scenario_info, runner, RunOutput::Diagram).ok().filter(RecordedRun::is_reproduced)
 }

@@ -12,6 +12,7 @@ use crate::exit::Exit;
 use crate::input::batches::{PreparedScenario, prepare_scenarios};
 use crate::input::limitations::declared_gaps;
 use crate::input::load::LoadedScenario;
+use crate::input::variants::with_variants;
 use crate::output::campaign::report_environment;
 use crate::output::progress::RunProgress;
 use crate::output::{Output, eprint, print_error};
@@ -74,7 +75,8 @@ pub(crate) fn run_loaded(
             start_time,
         );
     }
-    let rows = prepare_scenarios(scenarios, seeds, &command_options, systems)?;
+    let scenarios = with_variants(scenarios.to_vec(), &args.runs.changes, program, systems)?;
+    let rows = prepare_scenarios(&scenarios, seeds, &command_options, systems)?;
     let export_files = RunExportFiles::open(args, &rows)?;
     let output = Output::open(args.runs.results.output.as_deref(), global_args.color)?;
     let outline = shows_overview(args, global_args, &rows).then(OnceLock::new);

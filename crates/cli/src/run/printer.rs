@@ -150,7 +150,7 @@ impl<'a> ResultPrinter<'a> {
 /// Returns a function that collects the nodes' log output for a run of any of these scenarios.
 fn node_log_collector(rows: &[PreparedScenario<'_>]) -> impl Fn(&Subject, &Verdict) -> NodeLog {
     |scenario_info, verdict| {
-        let row = rows.iter().find(|row| row.scenario_info.file == scenario_info.file);
+        let row = rows.iter().find(|row| row.scenario_info.id() == scenario_info.id());
         let batch = row.and_then(|row| row.batch.as_ref().ok());
         batch.map_or_else(NodeLog::default, |batch| {
             collect_node_logs(batch, verdict, scenario_info.asked.stop_early)

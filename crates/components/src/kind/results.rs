@@ -80,6 +80,9 @@ pub struct ComponentResults {
     /// The number of runs in the unit of a cluster's budget, for the limits of known failures.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub budget: Option<u64>,
+    /// With `--for`: the runs that the budget would have given these scenarios.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub budgeted_runs: Option<u64>,
     /// Without a budget: the requested seeds, in the syntax of `--seeds`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seeds: Option<String>,

@@ -1,15 +1,15 @@
 //! Writes results as JUnit XML, which most CI services can show.
 //!
-//! Each scenario or component is a test suite. Each failure group is a test case, and one more case represents
-//! the passing runs. Case names do not depend on the seeds or on other failures, so a CI service
+//! Each scenario or component is a test suite. Each failure group is a test case, one more case represents
+//! the passing runs, and every other item of the result has its own. Case names do not depend on the seeds or on other failures, so a CI service
 //! can track a case across builds.
 
-use crate::outcome::failure_items::{FailureItem, failure_items};
+use crate::outcome::failure_items::FailureItem;
+use crate::outcome::items::{Item, ItemKind, ItemPlace, ItemVerdict};
 use crate::outcome::test_report::component::component_failure_item;
-use crate::outcome::test_report::{Conclusion, Regression, RegressionStatus, TestReport};
+use crate::outcome::test_report::{Conclusion, TestReport};
 use crate::subject::{Subject, SystemUnderTest};
 use crate::text::format::{escape_xml, format_number, pluralize};
-use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::Summary;
 use whitewater_components::internal::{ComponentFailure, ComponentResults, ScenarioResults};
 
@@ -18,34 +18,26 @@ use whitewater_components::internal::{ComponentFailure, ComponentResults, Scenar
 /// be omitted, because some services then show `NaN`.
 const TIME_ATTRIBUTE: &str = "time=\"0\"";
 
-/// Formats the results of the scenarios as JUnit XML. If `groups` (the failure groups of the
-/// campaign) is empty, each violated property gets at most one test case.
-#[must_use]
-pub fn campaign(scenarios: &[(&Subject, &Summary)], groups: &[FailureGroup]) -> String {
-    format_document(&scenario_suites(scenarios, groups))
-}
-
 /// Formats a test report as JUnit XML. The XML contains a `<failure>` element if and only if the
 /// report did not pass.
 #[must_use]
 pub fn report(test_report: &TestReport) -> String {
-    let mut suites = scenario_suites(&test_report.record.results(), &test_report.record.groups);
-    for (suite, subject) in suites.iter_mut().zip(&test_report.record.subjects) {
-        let SystemUnderTest { system, bug, .. } = subject.tested_system();
-        suite.properties.push(("system", system));
-        suite.properties.extend(bug.map(|bug| ("bug", bug)));
+    let results = test_report.record.results();
+    let mut suites = Vec::from_iter(results.iter().map(|(subject, _)| TestSuite::for_scenario(subject)));
+    let mut cases = Vec::new();
+    for item in test_report.items() {
+        match (item.place, item.kind) {
+            (ItemPlace::Scenario(position), ItemKind::Scenario | ItemKind::Variant) => {
+                suites[position].cases.extend(TestCase::from_scenario(item, results[position]));
+            }
+            (ItemPlace::Scenario(position), _) => suites[position].cases.extend(TestCase::from_item(item)),
+            // A component's cases are named after the symptoms of its failures, which an item does not keep apart.
+            (ItemPlace::Component(_), _) => {}
+            (ItemPlace::Command, _) => cases.extend(TestCase::from_item(item)),
+        }
     }
     let components = test_report.components.iter().filter(|results| !results.scenarios.is_empty());
     suites.extend(components.map(TestSuite::from_component));
-    let other_problems = test_report.problems().into_iter().filter(|item| item.component_scenario.is_none());
-    let mut cases: Vec<TestCase> = other_problems.map(TestCase::from_failure).collect();
-    cases.extend(
-        test_report
-            .regressions
-            .iter()
-            .flat_map(|regressions| &regressions.results)
-            .filter_map(TestCase::from_regression),
-    );
     if !cases.is_empty() || suites.is_empty() {
         suites.push(TestSuite {
             name: "whitewater".to_owned(),
@@ -63,10 +55,6 @@ pub fn report(test_report: &TestReport) -> String {
         last_suite.properties.extend(warnings.into_iter().map(|warning| ("warning", warning)));
     }
     format_document(&suites)
-}
-
-fn scenario_suites(scenarios: &[(&Subject, &Summary)], groups: &[FailureGroup]) -> Vec<TestSuite> {
-    scenarios.iter().map(|(subject, summary)| TestSuite::from_summary(subject, summary, groups)).collect()
 }
 
 fn format_document(suites: &[TestSuite]) -> String {
@@ -105,29 +93,10 @@ enum TestCaseResult {
 }
 
 impl TestSuite {
-    fn from_summary(subject: &Subject, summary: &Summary, groups: &[FailureGroup]) -> Self {
-        let mut cases: Vec<TestCase> =
-            failure_items(subject, summary, groups).into_iter().map(TestCase::from_failure).collect();
-        let mut add_case = |name: &str, result| cases.push(TestCase { name: name.to_owned(), result });
-        match &summary.refused {
-            Some(reason) => add_case("runs", TestCaseResult::Skipped(reason.clone())),
-            None if !summary.is_complete() => {
-                let (finished_runs, planned_runs) =
-                    (format_number(summary.totals.runs), pluralize(summary.wanted, "run"));
-                add_case(
-                    "all runs",
-                    TestCaseResult::Skipped(format!("{finished_runs} of {planned_runs} finished")),
-                );
-            }
-            None => {}
-        }
-        if summary.held > 0 {
-            add_case(
-                "passing runs",
-                TestCaseResult::Passed(format!("{}: {}", subject.seeds, describe_run_totals(summary))),
-            );
-        }
-        Self { name: subject.name.clone(), file: subject.file.clone(), properties: Vec::new(), cases }
+    fn for_scenario(subject: &Subject) -> Self {
+        let SystemUnderTest { system, bug, .. } = subject.tested_system();
+        let properties = [("system", system)].into_iter().chain(bug.map(|bug| ("bug", bug))).collect();
+        Self { name: subject.name.clone(), file: subject.file.clone(), properties, cases: Vec::new() }
     }
 
     fn from_component(results: &ComponentResults) -> Self {
@@ -188,19 +157,35 @@ impl TestSuite {
 }
 
 impl TestCase {
-    /// Converts the result of a regression test to a test case. Returns `None` if the test failed,
-    /// because `TestReport::problems` already lists failed regression tests.
-    fn from_regression(regression: &Regression) -> Option<Self> {
-        let result = match regression.status {
-            RegressionStatus::Passed => TestCaseResult::Passed(regression.evidence.clone()),
-            RegressionStatus::Skipped | RegressionStatus::Inconclusive => {
-                TestCaseResult::Skipped(regression.evidence.clone())
-            }
-            RegressionStatus::Failed | RegressionStatus::Nondeterministic | RegressionStatus::CannotRun => {
-                return None;
+    /// One case for each problem of the item, or else one with its verdict.
+    fn from_item(Item { name, verdict, message, problems, .. }: Item) -> Vec<Self> {
+        let result = match verdict {
+            ItemVerdict::Passed => TestCaseResult::Passed(message),
+            ItemVerdict::SetAside => TestCaseResult::Skipped(message),
+            ItemVerdict::Failed | ItemVerdict::Undecided => {
+                return problems.into_iter().map(Self::from_failure).collect();
             }
         };
-        Some(Self { name: regression.title(), result })
+        vec![Self { name, result }]
+    }
+
+    /// The cases for the runs of a scenario.
+    fn from_scenario(item: Item, (subject, summary): (&Subject, &Summary)) -> Vec<Self> {
+        let case = |name: &str, result| Self { name: name.to_owned(), result };
+        let mut cases = match item.verdict {
+            ItemVerdict::Passed => Vec::new(),
+            ItemVerdict::SetAside => vec![case("runs", TestCaseResult::Skipped(item.message))],
+            // The command's own item fails because of the missing runs.
+            ItemVerdict::Undecided if item.problems.is_empty() => {
+                vec![case("all runs", TestCaseResult::Skipped(item.message))]
+            }
+            ItemVerdict::Failed | ItemVerdict::Undecided => Self::from_item(item),
+        };
+        if summary.held > 0 {
+            let totals = format!("{}: {}", subject.seeds, describe_run_totals(summary));
+            cases.push(case("passing runs", TestCaseResult::Passed(totals)));
+        }
+        cases
     }
 
     fn from_failure(failure: FailureItem) -> Self {

@@ -4,17 +4,13 @@
 //! GitHub discards a job summary that exceeds the size limit. Each list in the summary therefore has
 //! a byte limit, puts failures first, and reports how many items were omitted.
 
-use crate::outcome::failure_items::{FailureItem, failure_items};
-use crate::outcome::test_report::{Conclusion, TestReport};
-use crate::sections::component::scenario_status;
-use crate::sections::scenario_line::{has_failed, status_label};
-use crate::sections::totals::Tally;
+use crate::outcome::failure_items::FailureItem;
+use crate::outcome::items::{Item, ItemKind, ItemPlace, ItemVerdict};
+use crate::outcome::test_report::{Conclusion, Status, TestReport};
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize, printable};
 use crate::text::markdown_table::{self, Align};
-use whitewater_campaign::group::FailureGroup;
-use whitewater_campaign::summary::{PerRunHistograms, Summary};
-use whitewater_components::internal::{ComponentResults, ScenarioResults};
+use whitewater_campaign::summary::{PerRunHistograms, Summary, Totals};
 use whitewater_scenario::internal::Measurements;
 use whitewater_scenario::measure::Histogram;
 
@@ -23,25 +19,6 @@ pub const MAX_SUMMARY_BYTES: usize = 1 << 20;
 
 /// The maximum number of failures to list.
 const MAX_FAILURES: usize = 50;
-
-/// Formats the results of the scenarios as a Markdown summary. If `groups` (the failure groups of
-/// the campaign) is empty, each violated property is listed at most once per scenario.
-#[must_use]
-pub fn campaign(scenarios: &[(&Subject, &Summary)], groups: &[FailureGroup]) -> String {
-    campaign_within(scenarios, groups, MAX_SUMMARY_BYTES)
-}
-
-/// Like [`campaign`], but limits the output to `max_bytes` bytes. Returns an empty string if no
-/// summary fits into `max_bytes`.
-#[must_use]
-pub fn campaign_within(
-    scenarios: &[(&Subject, &Summary)],
-    groups: &[FailureGroup],
-    max_bytes: usize,
-) -> String {
-    let scenario_counts = Tally::from_scenario_results(scenarios);
-    format_summary(scenario_counts.line().to_string().trim(), Vec::new(), scenarios, &[], groups, max_bytes)
-}
 
 /// Formats a test report as a Markdown summary of at most `max_bytes` bytes. Returns an empty string
 /// if no summary fits.
@@ -53,97 +30,89 @@ pub fn report_within(report: &TestReport, max_bytes: usize) -> String {
         join_lines_within(notes.iter().map(|note| format!("\n- {}", escape_markdown(note))), max_bytes / 10);
     let headline =
         format!("{}{notes}{}", escape_markdown(&text), format_omitted_count(omitted_note_count, "note"));
-    format_summary(
-        &headline,
-        report.problems(),
-        &report.record.results(),
-        &report.components,
-        &report.record.groups,
-        max_bytes,
-    )
-}
-
-fn format_summary(
-    headline: &str,
-    problems: Vec<FailureItem>,
-    scenarios: &[(&Subject, &Summary)],
-    components: &[ComponentResults],
-    groups: &[FailureGroup],
-    max_bytes: usize,
-) -> String {
-    let mut scenarios = scenarios.to_vec();
-    scenarios.sort_by_key(|(subject, summary)| !has_failed(subject, summary));
     // The failures, the replay commands, the scenarios and the measurements each get a fifth of the size
-    // limit. The last fifth is for the headline and the section headings.
+    // limit. The last fifth is for the headline, the section headings and the other items.
     let bytes_per_list = max_bytes / 5;
+    let items = report.items();
     let mut text = format!("## whitewater: {headline}\n");
-    text += &failures_section(problems, &scenarios, groups, bytes_per_list);
-    if !scenarios.is_empty() || components.iter().any(|results| !results.scenarios.is_empty()) {
-        text += &scenario_table(&scenarios, components, bytes_per_list);
-    }
-    text += &measurements_section(&scenarios, bytes_per_list);
+    text += &failures_section(report, &items, bytes_per_list);
+    text += &scenario_table(report, &items, bytes_per_list);
+    text += &other_items_section(&items, max_bytes / 20);
+    text += &measurements_section(&report.record.results(), bytes_per_list);
     if text.len() <= max_bytes { text } else { String::new() }
 }
 
-fn scenario_table(
-    scenarios: &[(&Subject, &Summary)],
-    components: &[ComponentResults],
-    max_bytes: usize,
-) -> String {
+/// The label of an item in a table.
+fn label(item: &Item) -> &'static str {
+    match item.verdict {
+        ItemVerdict::Passed => "PASS",
+        ItemVerdict::Failed => "FAIL",
+        ItemVerdict::Undecided if item.problems.is_empty() => "PART",
+        ItemVerdict::Undecided => "UNDECIDED",
+        ItemVerdict::SetAside => "SKIP",
+    }
+}
+
+fn is_scenario_row(item: &Item) -> bool {
+    matches!(item.kind, ItemKind::Scenario | ItemKind::Variant) && item.place != ItemPlace::Command
+}
+
+/// Lists the items that the table of scenarios does not, those that passed last.
+fn other_items_section(items: &[Item], max_bytes: usize) -> String {
+    let mut items =
+        Vec::from_iter(items.iter().filter(|item| !is_scenario_row(item) && item.problems.is_empty()));
+    if items.is_empty() {
+        return String::new();
+    }
+    items.sort_by_key(|item| item.verdict == ItemVerdict::Passed);
+    let rows = items.iter().map(|item| vec![label(item).to_owned(), item.name.clone(), item.message.clone()]);
+    let (table, omitted_row_count) = table_within_limit(&["", "item", "details"], rows, max_bytes);
+    format!("\n### Other items\n\n{table}{}", format_omitted_count(omitted_row_count, "item"))
+}
+
+fn scenario_table(report: &TestReport, items: &[Item], max_bytes: usize) -> String {
+    let mut items = Vec::from_iter(items.iter().filter(|item| is_scenario_row(item)));
+    if items.is_empty() {
+        return String::new();
+    }
+    items.sort_by_key(|item| (report.subject_of(item).is_some(), item.problems.is_empty()));
     let headings =
         ["", "scenario", "seeds", "runs", "passed", "failed", "steps", "faults", "client commands"];
-    let scenario_row = |(subject, summary): &(&Subject, &Summary)| {
-        let totals = &summary.totals;
-        let counts = [
-            totals.runs,
-            summary.held,
-            summary.violated + summary.unmet,
-            totals.steps,
-            totals.faults,
-            totals.commits,
-        ];
-        let skip_reason = summary.refused.iter().map(|skip_reason| format!(" ({skip_reason})"));
-        let name = subject.name.clone() + &skip_reason.collect::<String>();
-        let mut cells = vec![
-            status_label(summary.evaluate(&subject.scenario).status()).1.to_owned(),
-            name,
-            subject.seeds(),
-        ];
-        cells.extend(counts.map(format_number));
+    // The last three columns apply only to clusters.
+    let headings = &headings[..headings.len() - if report.record.subjects.is_empty() { 3 } else { 0 }];
+    let row = |item: &Item| {
+        let mut cells = vec![label(item).to_owned(), item.name.clone()];
+        match item.place {
+            ItemPlace::Scenario(position) => {
+                let summary = &report.record.summaries[position];
+                let Totals { runs, steps, faults, commits, .. } = summary.totals;
+                cells[1].extend(summary.refused.iter().map(|reason| format!(" ({reason})")));
+                cells.push(report.record.subjects[position].seeds());
+                let failed = summary.violated + summary.unmet;
+                cells.extend([runs, summary.held, failed, steps, faults, commits].map(format_number));
+            }
+            ItemPlace::Component(kind) => {
+                let results = report.component(kind).expect("the item comes from these results");
+                let scenario = results.scenarios.iter().find(|row| row.scenario.name() == item.name);
+                let runs = scenario.expect("the item is named after its scenario").runs;
+                cells.push(format!("from seed {}", results.first_seed));
+                cells.extend([runs.finished(), runs.passed, runs.failed].map(format_number));
+            }
+            ItemPlace::Command => unreachable!("a skipped scenario has no row"),
+        }
+        cells.resize(headings.len(), String::new());
         cells
     };
-    // The last three columns apply only to clusters.
-    let headings = &headings[..headings.len() - if scenarios.is_empty() { 3 } else { 0 }];
-    let component_rows = components.iter().flat_map(|results| {
-        results.scenarios.iter().map(|ScenarioResults { scenario, runs }| {
-            let mut cells = vec![
-                status_label(scenario_status(*runs)).1.to_owned(),
-                scenario.name().to_owned(),
-                format!("from seed {}", results.first_seed),
-            ];
-            cells.extend([runs.finished(), runs.passed, runs.failed].map(format_number));
-            cells.resize(headings.len(), String::new());
-            cells
-        })
-    });
-    let (table, omitted_row_count) =
-        table_within_limit(headings, component_rows.chain(scenarios.iter().map(scenario_row)), max_bytes);
+    let (table, omitted_row_count) = table_within_limit(headings, items.into_iter().map(row), max_bytes);
     format!("\n### Scenarios\n\n{table}{}", format_omitted_count(omitted_row_count, "scenario"))
 }
 
-fn failures_section(
-    problems: Vec<FailureItem>,
-    scenarios: &[(&Subject, &Summary)],
-    groups: &[FailureGroup],
-    max_bytes: usize,
-) -> String {
-    let scenario_failures = |(subject, summary): &(&Subject, &Summary)| {
-        let failures = failure_items(subject, summary, groups).into_iter();
-        failures.map(|failure| (subject.name.clone(), failure)).collect::<Vec<(String, FailureItem)>>()
-    };
-    let problems = problems.into_iter().map(|problem| (String::new(), problem));
-    let all_failures: Vec<(String, FailureItem)> =
-        scenarios.iter().flat_map(scenario_failures).chain(problems).collect();
+fn failures_section(report: &TestReport, items: &[Item], max_bytes: usize) -> String {
+    let mut all_failures: Vec<(String, FailureItem)> = Vec::new();
+    for item in items {
+        let scenario = report.subject_of(item).map_or_else(String::new, |subject| subject.name.clone());
+        all_failures.extend(item.problems.iter().map(|problem| (scenario.clone(), problem.clone())));
+    }
     if all_failures.is_empty() {
         return String::new();
     }
@@ -156,7 +125,15 @@ fn failures_section(
             Some(scenario) => (scenario.name().to_owned(), "see below".to_owned()),
             None => (scenario.clone(), failure.details.join("; ")),
         };
-        vec![failure.name(), scenario, failure_rate, example_run, details, capsule_path]
+        let prefix = if failure.status == Status::Incomplete { "undecided: " } else { "" };
+        vec![
+            format!("{prefix}{}", failure.name()),
+            scenario,
+            failure_rate,
+            example_run,
+            details,
+            capsule_path,
+        ]
     };
     let (table, omitted_row_count) =
         table_within_limit(&headings, listed_failures.iter().map(failure_row), max_bytes);

@@ -97,6 +97,10 @@ pub(crate) struct CommandOptionsJson {
 pub(crate) struct CampaignScenarioJson {
     /// The display name of the scenario.
     pub(crate) shown: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) variant: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) required: bool,
     #[serde(flatten)]
     pub(crate) scenario: ScenarioResultJson,
     /// The number of requested runs, including skipped runs.
@@ -260,6 +264,8 @@ fn scenario_json(
         .map(|(measure, histogram)| (measure.name().to_owned(), HistogramJson::from_histogram(histogram)));
     CampaignScenarioJson {
         shown: subject.name.clone(),
+        variant: subject.variant.clone(),
+        required: subject.is_required,
         scenario: scenario_result_json(subject, summary, TraceMode::Nothing),
         wanted: DecimalString(summary.wanted.saturating_add(skipped_runs)),
         skipped_runs: Some(DecimalString(skipped_runs)),

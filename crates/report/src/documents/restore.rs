@@ -272,7 +272,16 @@ fn restore_scenario(
     let seeds = json.seeds.list.as_deref().map_or(Ok(seeds), str::parse);
     let seeds = seeds.map_err(|reason| format!("invalid report: {reason}"))?;
     let (name, file, options) = (document.shown, json.file, options.clone());
-    let subject = Subject { name, file, scenario, seeds, fixed: json.seeds.own, asked: options };
+    let subject = Subject {
+        name,
+        file,
+        variant: document.variant,
+        is_required: document.required,
+        scenario,
+        seeds,
+        fixed: json.seeds.own,
+        asked: options,
+    };
     let mut summary = Summary::new(seeds);
     summary.wanted = document.wanted.0;
     summary.skip_runs(document.skipped_runs.map_or(0, |skipped_runs| skipped_runs.0));

@@ -123,12 +123,16 @@ struct CauseCountJson {
     runs: u64,
     seed: Option<DecimalString>,
     scenario: Option<String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    runs_by_scenario: BTreeMap<String, u64>,
 }
 
 impl CauseCountsJson {
     pub(crate) fn from_counts(counts: &CauseCounts) -> Option<Self> {
         let to_json = |(cause, occurrences): (&Cause, &CauseOccurrences)| {
             let (seed, scenario) = occurrences.example.clone().unzip();
+            let by_scenario = counts.by_scenario.iter().filter(|((_, other), _)| other == cause);
+            let runs_by_scenario = by_scenario.map(|((name, _), runs)| (name.clone(), *runs)).collect();
             let (property, cause) = (cause.property().name().to_owned(), cause.text().to_owned());
             CauseCountJson {
                 property,
@@ -136,6 +140,7 @@ impl CauseCountsJson {
                 runs: occurrences.runs,
                 seed: seed.map(DecimalString),
                 scenario,
+                runs_by_scenario,
             }
         };
         (!counts.known.is_empty() || !counts.new.is_empty()).then(|| Self {
@@ -146,17 +151,17 @@ impl CauseCountsJson {
     }
 
     pub(crate) fn restore(self) -> Result<CauseCounts, String> {
-        let restore_cause = |json: CauseCountJson| {
-            let occurrences =
-                CauseOccurrences::new(json.runs, json.seed.map(|seed| seed.0).zip(json.scenario));
-            Ok((Cause::parse(&json.property, &json.cause).map_err(invalid_report_error)?, occurrences))
-        };
-        let restore_causes = |causes: Vec<CauseCountJson>| {
-            causes.into_iter().map(restore_cause).collect::<Result<BTreeMap<_, _>, String>>()
-        };
         let mut counts = CauseCounts::default();
-        (counts.known, counts.new, counts.known_runs) =
-            (restore_causes(self.known)?, restore_causes(self.new)?, self.known_runs);
+        counts.known_runs = self.known_runs;
+        for (list, causes) in [(self.known, &mut counts.known), (self.new, &mut counts.new)] {
+            for json in list {
+                let cause = Cause::parse(&json.property, &json.cause).map_err(invalid_report_error)?;
+                let by_scenario = json.runs_by_scenario.into_iter();
+                counts.by_scenario.extend(by_scenario.map(|(name, runs)| ((name, cause.clone()), runs)));
+                let example = json.seed.map(|seed| seed.0).zip(json.scenario);
+                causes.insert(cause, CauseOccurrences::new(json.runs, example));
+            }
+        }
         Ok(counts)
     }
 }

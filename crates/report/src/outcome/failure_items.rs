@@ -1,5 +1,4 @@
-//! Lists the failures of a scenario, one item per distinct failure. The JUnit, GitHub and Markdown
-//! reports are all built from these items.
+//! Lists the failures of a scenario, one item per distinct failure.
 //!
 //! A campaign groups violations by the sequence of events that caused them, and each group becomes
 //! one item. If there are no groups, there is one item per violated property.
@@ -80,12 +79,13 @@ impl FailureItem {
     /// Returns the failure details, the example run and the reproduction command, one per line.
     pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
         let example_run = Some(&self.example_run).filter(|run| !run.is_empty());
+        let label = if self.status == Status::Incomplete { "to decide it" } else { "replay" };
         let example_line = example_run.map(|run| format!("example: {run}"));
         self.details
             .iter()
             .cloned()
             .chain(example_line)
-            .chain(self.replay_command.iter().map(|command| format!("replay: {command}")))
+            .chain(self.replay_command.iter().map(move |command| format!("{label}: {command}")))
     }
 }
 
@@ -98,7 +98,7 @@ pub(crate) fn failure_items(
 ) -> Vec<FailureItem> {
     let builder = FailureItemBuilder { subject, summary };
     let is_in_scenario =
-        |group: &&FailureGroup| group.scenario == subject.name || group.scenario == subject.file;
+        |group: &&FailureGroup| group.scenario == subject.name || group.scenario == subject.id();
     let mut items: Vec<FailureItem> =
         summary.difference.iter().map(|divergence| builder.nondeterminism_item(divergence)).collect();
     let group_items: Vec<FailureItem> =

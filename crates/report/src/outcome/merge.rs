@@ -174,12 +174,7 @@ pub fn campaign_mismatch(base: &Record, other: &Record) -> Option<String> {
     if base.shards.of != other.shards.of {
         return Some("the shard counts differ".to_owned());
     }
-    if !base
-        .subjects
-        .iter()
-        .map(|subject| &subject.file)
-        .eq(other.subjects.iter().map(|subject| &subject.file))
-    {
+    if !base.subjects.iter().map(Subject::id).eq(other.subjects.iter().map(Subject::id)) {
         return Some("the scenarios differ".to_owned());
     }
     describe_if_differs("the scenario contents", &|a, b| a.scenario.text() != b.scenario.text())
@@ -264,7 +259,7 @@ fn add_failure_groups(
     groups: Vec<FailureGroup>,
 ) {
     for group in groups {
-        if let Some(scenario_index) = subjects.iter().position(|subject| subject.file == group.scenario) {
+        if let Some(scenario_index) = subjects.iter().position(|subject| subject.id() == group.scenario) {
             groups_by_scenario[scenario_index].add(group);
         }
     }

@@ -2,6 +2,7 @@
 
 pub(crate) mod failure_items;
 pub mod identity;
+pub(crate) mod items;
 pub mod merge;
 pub mod record;
 pub(crate) mod status;

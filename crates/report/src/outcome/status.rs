@@ -1,6 +1,5 @@
 //! The overall result of a command, and its exit code.
 
-use crate::sections::totals::Tally;
 use whitewater_check::property::Property;
 
 /// The overall result of a test command. If several variants apply, the one declared last wins.
@@ -11,7 +10,7 @@ pub enum Status {
     Passed,
     /// No scenario was given, or the system under test supports none of the scenarios.
     NothingRan,
-    /// Nothing failed, but runs or shards are missing.
+    /// Nothing failed, but an item is undecided.
     Incomplete,
     /// A cluster did not recover, a scenario expectation was not met, or a check reached no decision.
     Unmet,
@@ -24,24 +23,6 @@ pub enum Status {
 }
 
 impl Status {
-    /// Returns the status that follows from the scenario counts. Never returns `Incomplete`: whether an
-    /// unfinished scenario is a problem depends on the shard, which only
-    /// [`TestReport::status`](crate::outcome::test_report::TestReport::status) knows.
-    #[must_use]
-    pub fn of_scenarios(scenario_counts: &Tally) -> Self {
-        if scenario_counts.differing > 0 {
-            Self::Nondeterministic
-        } else if scenario_counts.violated > 0 {
-            Self::Violated
-        } else if scenario_counts.unmet > 0 {
-            Self::Unmet
-        } else if scenario_counts.scenarios == scenario_counts.skipped {
-            Self::NothingRan
-        } else {
-            Self::Passed
-        }
-    }
-
     /// Returns the status of a run that violated `property`.
     #[must_use]
     pub fn of_failure(property: Property) -> Self {

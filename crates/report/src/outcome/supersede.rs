@@ -25,7 +25,7 @@ fn shards(report: &TestReport) -> BTreeSet<u64> {
 }
 
 fn is_same_scenario(a: &Subject, b: &Subject) -> bool {
-    a.file == b.file
+    a.id() == b.id()
         && a.asked.overrides == b.asked.overrides
         && a.asked.settings == b.asked.settings
         && a.asked.external_program() == b.asked.external_program()

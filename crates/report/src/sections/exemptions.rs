@@ -6,6 +6,7 @@ use crate::text::styled::{Style, StyledText, Wrap};
 use whitewater_check::exemptions::{Cause, Exemptions, FailureFrequency, KnownFailure, Waiver};
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::plan::Expect;
+use whitewater_sim::internal::{ExpectationKind, is_unmet_cause};
 
 /// The maximum number of known failures that are listed individually. Beyond it, only their count
 /// is printed, so that the list does not hide the explanation of a failure.
@@ -51,7 +52,20 @@ pub(crate) fn known_failure_note(
     KnownFailure { cause, source, reason, .. }: &KnownFailure,
     status: &str,
 ) -> String {
+    let cause = describe_cause(cause);
     printable(&format!("known failure {status} (listed by {source}): {cause}{}", reason_suffix(reason)))
+}
+
+/// A cause for a reader. The keys of the simulator's own checks are identifiers in stored files, and say little.
+#[must_use]
+pub fn describe_cause(cause: &Cause) -> String {
+    let text = printable(&cause.to_string());
+    match text.split('`').nth(1).filter(|_| is_unmet_cause(cause)).map(ExpectationKind::from_key) {
+        Some(kind @ ExpectationKind::TimelineRuns) => {
+            text.replace(&format!("unmet `{kind}`"), "an event that the timeline waits for never happens")
+        }
+        Some(_) | None => text,
+    }
 }
 
 fn reason_suffix(reason: &str) -> String {

@@ -107,7 +107,7 @@ pub(crate) fn failure_sections(
     let (mut failures, mut candidates, shows_scenario_name) = (Vec::new(), Vec::new(), results.len() > 1);
     for &(subject, summary) in results {
         let scenario_groups: Vec<&FailureGroup> =
-            groups.iter().filter(|group| group.scenario == subject.file).collect();
+            groups.iter().filter(|group| group.scenario == subject.id()).collect();
         let scenario = ScenarioFailures { subject, summary, shows_scenario_name };
         let ungrouped = scenario.cross_run_failures().chain(ungrouped_failures(&scenario, &scenario_groups));
         failures.extend(ungrouped.map(FailureSection::from));

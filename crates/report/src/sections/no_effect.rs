@@ -1,12 +1,28 @@
-//! Warns of the entries and chaos rules that did nothing, and of triggers that did not wait.
+//! Explains why entries and chaos rules did nothing, and warns of triggers that did not wait.
 
 use crate::subject::Subject;
 use whitewater_campaign::internal::{ActionEffects, ActionPlace, IdleAction};
 use whitewater_scenario::internal::{MESSAGE_TRIGGER, ScenarioExt};
 use whitewater_scenario::plan::Plan;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::NoEffect;
 
-/// One warning for each reason why actions of the scenario had no effect in any run.
+/// Each entry of the timeline and each chaos rule, with its path as `--set` names it.
+pub(crate) fn action_paths(scenario: &Scenario, plan: &Plan) -> impl Iterator<Item = (ActionPlace, String)> {
+    let timeline = (0..plan.actions().count()).map(ActionPlace::Timeline);
+    timeline
+        .chain((0..plan.chaos.len()).map(ActionPlace::Chaos))
+        .map(|place| (place, action_path(scenario, place)))
+}
+
+fn action_path(scenario: &Scenario, place: ActionPlace) -> String {
+    match place {
+        ActionPlace::Timeline(index) => scenario.path_of_action(index),
+        ActionPlace::Chaos(index) => format!("chaos[{index}]"),
+    }
+}
+
+/// One warning for each reason why actions of the scenario had no effect in any run, unless they are items of the result.
 pub(crate) fn no_effect_warnings(subject: &Subject, effects: &ActionEffects) -> Vec<String> {
     let scenario = &subject.scenario;
     // A capsule is the record of a run. The suite cannot be edited, and lists the features that it could not test.
@@ -22,16 +38,13 @@ pub(crate) fn no_effect_warnings(subject: &Subject, effects: &ActionEffects) -> 
     let stale_markers =
         effects.stale_markers.iter().filter_map(|index| stale_marker_warning(subject, &plan, *index));
     // A file with random values stands for many scenarios, and an action may be meant for only some of them.
-    if !plan.drawn.is_empty() && effects.complete_runs < scenario.min_runs() {
+    if subject.requires_faults() || !plan.drawn.is_empty() && effects.complete_runs < scenario.min_runs() {
         return stale_markers.collect();
     }
     let mut places_by_explanation: Vec<(String, Vec<String>)> = Vec::new();
     for action in &effects.no_effect {
-        let Some(explanation) = explain(action, &plan) else { continue };
-        let place = match action.place {
-            ActionPlace::Timeline(index) => scenario.path_of_action(index),
-            ActionPlace::Chaos(index) => format!("chaos[{index}]"),
-        };
+        let Some(explanation) = explain_no_effect(action, &plan) else { continue };
+        let place = action_path(scenario, action.place);
         match places_by_explanation.iter_mut().find(|(other, _)| *other == explanation) {
             Some((_, places)) => places.push(place),
             None => places_by_explanation.push((explanation, vec![place])),
@@ -55,7 +68,7 @@ fn stale_marker_warning(subject: &Subject, plan: &Plan, index: usize) -> Option<
 }
 
 /// The cause and the remedy, or `None` if there is nothing to warn of.
-fn explain(action: &IdleAction, plan: &Plan) -> Option<String> {
+pub(crate) fn explain_no_effect(action: &IdleAction, plan: &Plan) -> Option<String> {
     let text = match action.reason {
         NoEffect::Disabled => return None,
         NoEffect::NeverDue => return explain_never_due(action.place, plan),

@@ -13,7 +13,6 @@ use crate::timeline::trace::{LogSource, styled_trace};
 use std::collections::BTreeMap;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_check::property::Property;
-use whitewater_scenario::internal::ScenarioExt;
 use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::internal::expectation_title;
 use whitewater_sim::trace::NodeLog;
@@ -97,9 +96,6 @@ pub fn scenario_result_with_logs(
     if shows_result_line {
         output.append(columns.line(subject, summary));
     }
-    if verbosity != Verbosity::Quiet {
-        output.append(unused_variants_line(subject));
-    }
     // A violation ends its run early, so the measures would describe only a part of the scenario.
     if matches!(verbosity, Verbosity::Normal | Verbosity::Alone)
         && summary.violated == 0
@@ -121,19 +117,6 @@ pub fn scenario_result_with_logs(
             _ = output.append(random_parameters_with_label("     drawn values: ", verdict))
         });
         output.append(expectation_lines(summary));
-    }
-    output
-}
-
-/// Says that the scenario ran without its variants, because a pass does not cover them.
-fn unused_variants_line(subject: &Subject) -> StyledText {
-    let (mut output, count) = (StyledText::new(), subject.scenario.variants().len() as u64);
-    if count > 0 {
-        let text = format!(
-            "     {} not run; `run` this file alone, or add `--set variant=NAME`",
-            pluralize(count, "variant")
-        );
-        output.add(Style::Notice, text).end_line();
     }
     output
 }

@@ -21,6 +21,7 @@ use whitewater_report::campaign_lines::{
 use whitewater_report::format::format_number;
 use whitewater_report::run_json::{CommandSummary, Env};
 use whitewater_report::subject::Subject;
+use whitewater_report::test_report::TestReport;
 use whitewater_report::{github, junit, markdown};
 use whitewater_scenario::plan::Bound;
 use whitewater_sim::verdict::Verdict;
@@ -92,10 +93,25 @@ fn sample_campaign() -> (Vec<(Subject, Summary)>, Vec<FailureGroup>) {
     )
 }
 
-type Renderer = fn(&[(&Subject, &Summary)], &[FailureGroup]) -> String;
+type Renderer = fn(&TestReport) -> String;
+
+fn annotations(report: &TestReport) -> String {
+    github::report_with_paths(report, str::to_owned)
+}
+
+fn job_summary(report: &TestReport) -> String {
+    markdown::report_within(report, markdown::MAX_SUMMARY_BYTES)
+}
+
+fn report_of(scenarios: &[(Subject, Summary)], groups: &[FailureGroup]) -> TestReport {
+    let (subjects, summaries) = scenarios.iter().cloned().unzip();
+    let mut report = TestReport::of_scenarios(subjects, summaries);
+    report.record.groups = groups.to_vec();
+    report
+}
 
 fn render(renderer: Renderer, scenarios: &[(Subject, Summary)], groups: &[FailureGroup]) -> String {
-    renderer(&scenarios.iter().map(|(subject, summary)| (subject, summary)).collect::<Vec<_>>(), groups)
+    renderer(&report_of(scenarios, groups))
 }
 
 /// Renders a campaign whose scenario name, file name and violation details are all `SPECIAL_CHARS`.
@@ -152,7 +168,7 @@ fn assert_is_valid_junit(text: &str) {
         assert_eq!(suite.tag_name().name(), "testsuite");
         assert!(suite.has_attribute("name") && suite.has_attribute("file"));
         assert_only_attributes(suite, &["name", "file", "time", "tests", "failures", "errors", "skipped"]);
-        let cases: Vec<Node<'_, '_>> = child_elements(suite).collect();
+        let cases = Vec::from_iter(child_elements(suite).filter(|node| !node.has_tag_name("properties")));
         assert_eq!(cases.len(), numeric_attribute(suite, "tests"));
         for (attribute, tag) in [("failures", "failure"), ("skipped", "skipped"), ("errors", "error")] {
             let has_tag =
@@ -188,13 +204,14 @@ fn assert_is_junit_testcase(case: Node<'_, '_>) {
 #[test]
 fn junit_output_is_valid_with_one_case_per_failure() {
     let (scenarios, groups) = sample_campaign();
-    let text = render(junit::campaign, &scenarios, &groups);
+    let text = render(junit::report, &scenarios, &groups);
     assert_is_valid_junit(&text);
     let document = Document::parse(&text).unwrap();
     let case_names_of = |suite_name: &str| {
         let suite =
             child_elements(document.root_element()).find(|suite| suite.attribute("name") == Some(suite_name));
         child_elements(suite.unwrap())
+            .filter(|node| node.has_tag_name("testcase"))
             .map(|case| case.attribute("name").unwrap().to_owned())
             .collect::<Vec<_>>()
     };
@@ -228,13 +245,13 @@ fn junit_case_names_do_not_depend_on_seeds() {
             (test_subject("bad", seeds), summary_of_runs(seeds, verdicts)),
             (test_subject("part", seeds), partial_summary),
         ];
-        let text = render(junit::campaign, &scenarios, &[]);
+        let text = render(junit::report, &scenarios, &[]);
         let document = Document::parse(&text).unwrap();
         let cases = document.descendants().filter(|node| node.has_tag_name("testcase"));
         cases.map(|case| case.attribute("name").unwrap().to_owned()).collect::<Vec<_>>()
     };
     assert_eq!(case_names("1..3"), case_names("1001..1003"));
-    assert_eq!(case_names("1..3").len(), 4, "{:?}", case_names("1..3"));
+    assert_eq!(case_names("1..3").len(), 5, "{:?}", case_names("1..3"));
 }
 
 #[test]
@@ -243,21 +260,23 @@ fn junit_marks_unfinished_runs_as_skipped() {
         test_subject("part", seed_range("1..9")),
         summary_of_runs(seed_range("1..9"), vec![passing_verdict(1)]),
     )];
-    let text = render(junit::campaign, &scenarios, &[]);
+    let text = render(junit::report, &scenarios, &[]);
     assert_is_valid_junit(&text);
     assert!(text.contains(r#"<skipped message="1 of 9 runs finished"/>"#), "{text}");
     assert!(text.contains("1 of 1 run passed; total: 2,310 steps"), "{text}");
 }
 
 #[test]
-fn empty_campaign_gives_valid_junit_and_no_github_annotations() {
-    assert_is_valid_junit(&junit::campaign(&[], &[]));
-    assert_eq!(github::campaign(&[], &[]), "");
+fn empty_campaign_gives_valid_junit_and_does_not_pass() {
+    assert_is_valid_junit(&render(junit::report, &[], &[]));
+    assert!(
+        render(annotations, &[], &[]).starts_with("::error title=whitewater%3A not everything was tested::")
+    );
 }
 
 #[test]
 fn junit_escapes_special_characters() {
-    for text in render_special_chars(junit::campaign).split('\0') {
+    for text in render_special_chars(junit::report).split('\0') {
         assert_is_valid_junit(text);
         let document = Document::parse(text).unwrap();
         let suite = child_elements(document.root_element()).next().unwrap();
@@ -286,7 +305,7 @@ fn parse_workflow_command(line: &str) -> (String, Vec<(String, String)>, String)
 #[test]
 fn github_emits_one_annotation_per_distinct_failure() {
     let (scenarios, groups) = sample_campaign();
-    let text = render(github::campaign, &scenarios, &groups);
+    let text = render(annotations, &scenarios, &groups);
     let commands: Vec<_> = text.lines().map(parse_workflow_command).collect();
     assert_eq!(commands.len(), 5, "{text}");
     let (name, properties, message) = &commands[0];
@@ -302,12 +321,12 @@ fn github_emits_one_annotation_per_distinct_failure() {
 
 #[test]
 fn github_annotations_are_capped_at_ten_with_a_notice() {
-    let seeds = seed_range("1..9");
+    let seeds = seed_range("1..1");
     let scenarios: Vec<_> = (0..13)
         .map(|n| (test_subject(&format!("s{n}"), seeds), summary_of_runs(seeds, vec![violated_verdict(1)])))
         .collect();
     let annotation_lines = |scenario_count: usize| {
-        let text = render(github::campaign, &scenarios[..scenario_count], &[]);
+        let text = render(annotations, &scenarios[..scenario_count], &[]);
         text.lines().map(str::to_owned).collect::<Vec<_>>()
     };
     assert_eq!(
@@ -321,16 +340,17 @@ fn github_annotations_are_capped_at_ten_with_a_notice() {
 
 #[test]
 fn github_annotations_escape_workflow_commands() {
-    for text in render_special_chars(github::campaign).split('\0') {
+    let shown = SPECIAL_CHARS.replace(['\r', '\u{1b}'], " ");
+    for text in render_special_chars(annotations).split('\0') {
         assert_eq!(text.lines().count(), 2, "{text}");
         for line in text.lines() {
             let (name, properties, _) = parse_workflow_command(line);
             assert_eq!((name.as_str(), properties.len()), ("error", 2), "{line}");
-            assert_eq!(properties[0].1, SPECIAL_CHARS);
-            assert!(properties[1].1.starts_with(&format!("{SPECIAL_CHARS}: ")), "{line}");
+            assert_eq!(properties[0].1, shown);
+            assert!(properties[1].1.starts_with(&format!("{shown}: ")), "{line}");
         }
         let (.., message) = parse_workflow_command(text.lines().next().unwrap());
-        assert!(message.starts_with("replay: ") && message.contains(&format!("\n{SPECIAL_CHARS}")), "{text}");
+        assert!(message.starts_with("replay: ") && message.contains(&format!("\n{shown}")), "{text}");
     }
 }
 
@@ -354,10 +374,13 @@ fn assert_tables_are_rectangular(text: &str) -> Vec<&str> {
 #[test]
 fn markdown_lists_failures_scenarios_and_measurements() {
     let (scenarios, groups) = sample_campaign();
-    let text = render(markdown::campaign, &scenarios, &groups);
+    let text = render(job_summary, &scenarios, &groups);
     let headings = assert_tables_are_rectangular(&text);
-    let title = "## whitewater: 4 scenarios: 1 passed, 2 failed, 1 skipped";
-    assert_eq!(headings, [title, "### Failures", "### Scenarios", "### Measurements"]);
+    assert!(
+        headings[0].starts_with("## whitewater: FAILED built-in Raft: 4 runs passed, 5 failed"),
+        "{text}"
+    );
+    assert_eq!(headings[1..], ["### Failures", "### Scenarios", "### Measurements"]);
     for row in [
         "| PASS | held | seeds 1..2 | 2 | 2 | 0 | 4,620 | 0 | 824 |",
         "| FAIL | bad | seeds 1..2 | 4 | 0 | 4 | 9,240 | 0 | 1,648 |",
@@ -379,17 +402,17 @@ fn markdown_omits_failures_section_when_all_scenarios_pass() {
         test_subject("a", seed_range("1..2")),
         summary_of_runs(seed_range("1..2"), vec![passing_verdict(1), passing_verdict(2)]),
     )];
-    let text = render(markdown::campaign, &scenarios, &[]);
+    let text = render(job_summary, &scenarios, &[]);
     assert_eq!(
         assert_tables_are_rectangular(&text),
-        ["## whitewater: 1 scenario: 1 passed", "### Scenarios", "### Measurements"]
+        ["## whitewater: PASSED built-in Raft: 2 runs passed, 0 failed", "### Scenarios", "### Measurements"]
     );
     assert!(!text.contains("```"), "{text}");
 }
 
 #[test]
 fn markdown_escapes_special_characters() {
-    for text in render_special_chars(markdown::campaign).split('\0') {
+    for text in render_special_chars(job_summary).split('\0') {
         assert_eq!(assert_tables_are_rectangular(text).len(), 4, "{text}");
         let rows = text.lines().filter(|line| line.starts_with('|'));
         let text_before_markup =
@@ -405,10 +428,10 @@ fn markdown_escapes_special_characters() {
 
 #[test]
 fn markdown_lists_at_most_50_failures() {
-    let seeds = seed_range("1..9");
+    let seeds = seed_range("1..1");
     let scenarios = [(test_subject("a", seeds), summary_of_runs(seeds, vec![violated_verdict(1)]))];
     let groups: Vec<FailureGroup> = (0..1_000).map(|seed| failure_group("a", seed, &[])).collect();
-    let text = render(markdown::campaign, &scenarios, &groups);
+    let text = render(job_summary, &scenarios, &groups);
     assert_eq!(text.matches("| leader is missing a committed entry (leader\\_completeness) |").count(), 50);
     assert!(text.contains("\nand 950 more failures\n"), "{text}");
 }
@@ -422,12 +445,10 @@ fn markdown_over_size_limit_drops_scenario_rows_but_keeps_failures() {
     let long_name = |n: usize| format!("held-{n}-{}", "long".repeat(60));
     let passed_scenarios: Vec<_> =
         (0..20).map(|n| (test_subject(&long_name(n), seeds), passed_summary.clone())).collect();
-    let mut scenarios: Vec<(&Subject, &Summary)> = Vec::new();
-    (0..60)
-        .for_each(|_| scenarios.extend(passed_scenarios.iter().map(|(subject, summary)| (subject, summary))));
-    let failed_subject = test_subject("bad", seeds);
-    scenarios.push((&failed_subject, &failed_summary));
-    let text = markdown::campaign(&scenarios, &[]);
+    let mut scenarios = Vec::from_iter(passed_scenarios.iter().cycle().take(1_200).cloned());
+    scenarios.push((test_subject("bad", seeds), failed_summary));
+    let report = report_of(&scenarios, &[]);
+    let text = job_summary(&report);
     assert!(
         text.len() <= markdown::MAX_SUMMARY_BYTES && text.len() > markdown::MAX_SUMMARY_BYTES / 3,
         "{} bytes",
@@ -443,7 +464,7 @@ fn markdown_over_size_limit_drops_scenario_rows_but_keeps_failures() {
         format!("\nand {} more scenarios\n", format_number((scenarios.len() - shown_rows) as u64));
     assert!(text.contains(&omitted_note), "no {omitted_note:?} of {shown_rows} rows");
     for max_bytes in [0, 100, 3_000, 50_000] {
-        let text = markdown::campaign_within(&scenarios, &[], max_bytes);
+        let text = markdown::report_within(&report, max_bytes);
         assert!(text.len() <= max_bytes, "{} of {max_bytes} bytes", text.len());
         assert!(max_bytes < 3_000 || text.contains("scenarios/bad.json"), "{text}");
     }
@@ -498,7 +519,7 @@ fn github_annotations_include_failures_that_were_not_grouped() {
             vec![violated_verdict(1), Verdict { seed: 2, ..unmet_expectation_verdict(2) }],
         ),
     )];
-    let text = render(github::campaign, &scenarios, &[]);
+    let text = render(annotations, &scenarios, &[]);
     let commands: Vec<_> = text.lines().map(parse_workflow_command).collect();
     assert_eq!(commands[0].1[1].1, "a: state machines diverged (state_machine_safety), 1 of 2 runs");
     let expected = "replay: whitewater run scenarios/a.json --seed 1 --trace short\nn1 applied [2] c1#1 (term 1), step 61\nn5 applied [2] c2#1 (term 2), step 87\nexample: seed 1, step 87";

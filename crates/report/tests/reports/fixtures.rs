@@ -21,7 +21,16 @@ pub(crate) fn test_subject(name: &str, seeds: SeedRange) -> Subject {
         { "at": "20ms", "do": { "crash": { "node": "n2" } }, "note": "One falls." }] }"#;
     let file = format!("scenarios/{name}.json");
     let scenario = Scenario::parse(&file, scenario_json).expect("the scenario is right");
-    Subject { name: name.to_owned(), file, scenario, seeds, fixed: false, asked: options }
+    Subject {
+        name: name.to_owned(),
+        file,
+        scenario,
+        seeds,
+        variant: None,
+        is_required: false,
+        fixed: false,
+        asked: options,
+    }
 }
 
 pub(crate) fn event_location(time_ms: u64, step: u32) -> At {

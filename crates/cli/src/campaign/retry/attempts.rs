@@ -3,7 +3,7 @@
 //! A shrunk capsule (saved failing run) scripts every event and ends right after its violation, so
 //! an unrelated code change can make it pass while the bug remains. So there are several kinds of [`Attempt`].
 
-use crate::campaign::retry::origin::missed_expectations;
+use crate::campaign::retry::origin::{missed_expectations, needs_many_seeds};
 use crate::campaign::retry::variations::vary_plan;
 use whitewater_campaign::batch::{Overrides, RunnerFactory};
 use whitewater_campaign::capsule::single_run_plan;
@@ -118,10 +118,12 @@ impl SavedFailure {
         let job_for = |plan: &Plan| {
             let mut plan = plan.clone();
             match &self.failure {
-                // The edited scenario's other expectations have never failed, and may need many seeds.
+                // The run is judged by the current expectations, except new ones that need many seeds.
                 Some(failure) if self.is_scenario_edited => {
+                    let has_free_seed = plan.free;
                     retain_claims(&mut plan, |claim| {
-                        missed_expectations(failure).any(|key| key == claim_key(claim))
+                        !(has_free_seed && needs_many_seeds(claim))
+                            || missed_expectations(failure).any(|key| key == claim_key(claim))
                     });
                 }
                 Some(_) if !self.tests_expectations() => plan = single_run_plan(&plan),

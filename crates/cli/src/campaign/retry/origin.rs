@@ -43,6 +43,11 @@ pub(super) fn missed_expectations(failure: &RecordedFailure) -> impl Iterator<It
     missed_keys(failure).filter(|key| ExpectationKind::from_key(key).is_declared())
 }
 
+/// Returns true if one run of many cannot miss this expectation.
+pub(super) fn needs_many_seeds(claim: &Claim) -> bool {
+    claim.spans_seeds() && !matches!(claim, Claim::Bound(bound) if bound.limits_every_value())
+}
+
 /// Makes a saved plan follow its scenario in how a run is judged, so that the two cannot disagree.
 pub(super) fn judge_as_scenario(plan: &mut Plan, capsule: &Scenario, scenario_job: &Job) {
     let current = plan_for_original_seed(capsule, scenario_job);
@@ -50,10 +55,7 @@ pub(super) fn judge_as_scenario(plan: &mut Plan, capsule: &Scenario, scenario_jo
     if failure.is_unmet_expectation() {
         // With a fixed seed, a known failure would accept a max or a min that fails the scenario. But only a fixed seed
         // can miss a percentile or a `sometimes` by itself.
-        let needs_fixed_seed = |claim: Claim| {
-            claim.spans_seeds() && !matches!(claim, Claim::Bound(bound) if bound.limits_every_value())
-        };
-        plan.free = current.free && !claims_of(plan).any(needs_fixed_seed);
+        plan.free = current.free && !claims_of(plan).any(|claim| needs_many_seeds(&claim));
     } else if failure.stall().is_some() && !is_built_in(&scenario_job.scenario) {
         plan.settle_within = current.settle_within;
     } else {

@@ -22,7 +22,7 @@ use whitewater_sim::stall::Stall;
 /// What the attempts say about a saved failure. Each text is for the report.
 pub(super) enum RetryVerdict {
     Passed(String),
-    /// The failure no longer counts: it is waived or known, or its scenario was edited.
+    /// The failure is waived or known, or a known failure ended its runs first.
     Skipped(String),
     /// No run has failed, but that is no evidence of a fix.
     Inconclusive(String),
@@ -192,15 +192,15 @@ impl<'a> Retry<'a> {
             RetryVerdict::Skipped("known failure".to_owned())
         } else if let Some(cause) = self.masking_causes.first() {
             let suffix = if self.masking_causes.len() > 1 { ", and others" } else { "" };
-            RetryVerdict::Inconclusive(format!(
-                "inconclusive: a known failure ended {} of {} ({cause}{suffix})",
+            RetryVerdict::Skipped(format!(
+                "a known failure ended {} of {} ({cause}{suffix})",
                 self.masked_runs.min(runs),
                 pluralize(runs, "run")
             ))
         } else if saved.is_scenario_edited {
             let seed = saved.original_seed();
-            RetryVerdict::Skipped(format!(
-                "its scenario has changed (the file or --set), and seed {seed} passes now; delete it"
+            RetryVerdict::Passed(format!(
+                "its scenario has changed, and seed {seed} meets the current expectations"
             ))
         } else if !self.has_evidence {
             let gap = match saved.property() {
@@ -208,7 +208,7 @@ impl<'a> Retry<'a> {
                 Some(Property::Progress) => "the recovery of its recorded run was not fully checked",
                 Some(_) | None => "no run checked the property that it had violated",
             };
-            RetryVerdict::Inconclusive(format!("inconclusive: {gap}"))
+            RetryVerdict::Inconclusive(format!("{gap}; if its bug is fixed, delete the file"))
         } else {
             RetryVerdict::Passed(self.describe_attempts())
         }

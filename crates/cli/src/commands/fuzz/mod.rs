@@ -16,6 +16,7 @@ use crate::input::batches::{
     DEFAULT_SEED_COUNT, PreparedScenario, load_scenarios, prepare_scenarios, requested_seeds,
     require_unique_names,
 };
+use crate::input::variants::with_variants;
 use crate::output::eprint;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -38,7 +39,8 @@ pub(crate) fn fuzz(
     let tests_cluster = !selection.cluster_paths.is_empty();
     let scenarios = if tests_cluster {
         let run_args = SharedRunArgs { scenarios: selection.cluster_paths.clone(), ..fuzz_args.runs.clone() };
-        require_unique_names(load_scenarios(&run_args, global_args, program, systems)?)?
+        let scenarios = load_scenarios(&run_args, global_args, program, systems)?;
+        require_unique_names(with_variants(scenarios, &run_args.changes, program, systems)?)?
     } else {
         reject_cluster_options(&fuzz_args.runs.changes, names_raft)?;
         Vec::new()

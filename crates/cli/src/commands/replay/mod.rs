@@ -10,6 +10,7 @@ use crate::args::{GlobalArgs, ReplayArgs, RunCommandArgs, RunOutputArgs, SharedR
 use crate::commands::replay::debugger::{DebuggerScript, DebuggerSession, wants_debugger};
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::input::load::LoadedScenario;
 use crate::input::single_run;
 use crate::input::systems::unsupported_message;
 use crate::output::{Output, refuse_to_overwrite_input};
@@ -165,7 +166,9 @@ fn replay_seed(
         judge: args.judge,
         twice: false,
     };
-    let (scenarios, seeds) = ([selection.loaded_scenario], Some(SeedRange::single(selection.seed)));
+    // This command shows one run of many, in which a fault need not have an effect.
+    let scenarios = [LoadedScenario { is_required: false, ..selection.loaded_scenario }];
+    let seeds = Some(SeedRange::single(selection.seed));
     run_loaded(&scenarios, seeds, &run_args, global_args, program, systems, &AtomicBool::new(false))
 }
 

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_components::internal::{ComponentKind, Target, kinds};
 use whitewater_report::internal::BASELINE_SEEDS;
-use whitewater_scenario::internal::client_settings_of;
+use whitewater_scenario::internal::{Claim, ScenarioExt, client_settings_of};
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Expect};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_systems::program;
@@ -42,8 +42,8 @@ const BASELINE_BUDGET_DIVISOR: u64 = 5;
 const STEPS_PER_NODE_SECOND: u64 = 200;
 
 /// The minimum number of seeds for a scenario that sets a limit on a percentile, such as p99
-/// latency. With fewer seeds, a correct system could exceed the limit by chance.
-const MIN_SEEDS_FOR_QUANTILE_BOUNDS: u64 = 60;
+/// latency, or expects something `sometimes`. With fewer seeds, a correct system could miss that by chance.
+const MIN_SEEDS_FOR_STATISTICS: u64 = 60;
 
 /// The step budget and seed settings of `test`: the chosen profile, overridden by command-line
 /// options.
@@ -119,10 +119,10 @@ impl TestBudget {
 
     /// Chooses the scenarios of a component, and their seeds.
     pub(super) fn component_part<'a>(&self, target: &'a dyn Target, args: &TestArgs) -> ComponentPart<'a> {
-        let runs = self.timed_seeds.is_none().then(|| self.component_runs[target.kind().key]);
+        let runs = self.component_runs[target.kind().key];
         let mut part = ComponentPart::new(
             target,
-            (self.first_seed, runs.unwrap_or(u64::MAX)),
+            (self.first_seed, if self.timed_seeds.is_some() { u64::MAX } else { runs }),
             args.shard,
             |scenario, runs| {
                 let is_skipped = self.skipped_scenarios.iter().any(|name| name == scenario.name());
@@ -132,7 +132,12 @@ impl TestBudget {
             },
         );
         part.empty_results.profile = Some(args.profile.clone());
-        part.empty_results.budget = runs.map(|runs| runs.saturating_mul(steps_per_run(target.kind())));
+        part.empty_results.budget = Some(runs.saturating_mul(steps_per_run(target.kind())));
+        if self.timed_seeds.is_some() {
+            let mut shares = target.scenarios(runs);
+            shares.retain(|(scenario, _)| part.empty_results.runs_of(*scenario).is_some());
+            part.empty_results.budgeted_runs = Some(shares.iter().map(|(_, runs)| runs).sum());
+        }
         part
     }
 
@@ -143,13 +148,10 @@ impl TestBudget {
 
     /// Returns a range of `runs` seeds, extended if necessary to the minimum that the scenario needs.
     pub(super) fn seed_range(&self, scenario: &Scenario, runs: u64) -> SeedRange {
-        if let Some(seeds) = self.timed_seeds {
-            return seeds;
-        }
         let plan = scenario.plan(1);
         let has_metric_bounds = !client_settings_of(&plan).bounds.is_empty()
             || plan.expect.iter().any(|expectation| matches!(expectation, Expect::Measured { .. }));
-        self.seeds_for(runs.max(if has_metric_bounds { MIN_SEEDS_FOR_QUANTILE_BOUNDS } else { 1 }))
+        self.seeds_for(runs.max(if has_metric_bounds { MIN_SEEDS_FOR_STATISTICS } else { 1 }))
     }
 
     /// Returns the number of seeds for each scenario of a baseline, if one seed of all takes `steps_per_seed` steps.
@@ -169,7 +171,10 @@ impl TestBudget {
         let plan = scenario.plan(1);
         let run_seconds = plan.run_for / 1_000_000_000 + 1;
         let steps_per_run = run_seconds * u64::from(plan.nodes) * STEPS_PER_NODE_SECOND;
-        self.runs_within_budget_share(steps_per_run, 1, PROJECT_BUDGET_DIVISOR * scenario_count)
+        let share = self.runs_within_budget_share(steps_per_run, 1, PROJECT_BUDGET_DIVISOR * scenario_count);
+        // Whatever the budget, the runs must decide each expectation and each fault.
+        let spans_seeds = scenario.claims(&plan).iter().any(Claim::spans_seeds);
+        share.max(scenario.min_runs()).max(if spans_seeds { MIN_SEEDS_FOR_STATISTICS } else { 1 })
     }
 }
 

@@ -13,9 +13,10 @@ use toml_edit::{ArrayOfTables, DocumentMut, Item, Table, TableLike, Value};
 use whitewater_campaign::atomic_file;
 use whitewater_campaign::fuzz::{CauseCounts, FuzzOptions, Job};
 use whitewater_check::exemptions::{Cause, FailureFrequency};
+use whitewater_report::exemptions::describe_cause;
 use whitewater_report::format::{pluralize, printable};
 use whitewater_report::internal::ComponentReportExt;
-use whitewater_report::test_report::{Status, TestReport};
+use whitewater_report::test_report::{Status, TestReport, is_absence_significant};
 
 const KNOWN_FAILURE_KEY: &str = "known_failure";
 
@@ -66,7 +67,12 @@ pub(super) fn record_known_failures(
     atomic_file::write(&project.file, text).map_err(|error| write_error(&file, &error))?;
     drop(lock);
     change_messages.iter().for_each(|message| eprint(printable(message)));
-    eprint(format_args!("Recorded the known failures in {file}; review the change, and give each a reason"));
+    let advice = if causes.known.is_empty() && causes.new.is_empty() {
+        "none occurred"
+    } else {
+        "review the change, and give each a reason"
+    };
+    eprint(format_args!("Recorded the known failures in {file}; {advice}"));
     if let Some(search) = search {
         eprint(search.describe());
     }
@@ -76,7 +82,7 @@ pub(super) fn record_known_failures(
     Ok(())
 }
 
-/// Adds or updates a `[[known_failure]]` table for each failure cause. Returns the new TOML text
+/// Adds or updates a `[[known_failure]]` table for each failure cause, and removes those of fixed bugs. Returns the new TOML text
 /// and one line describing each change. Comments and other keys are preserved.
 fn update_known_failure_tables(
     text: &str,
@@ -102,6 +108,7 @@ fn update_known_failure_tables(
         .collect();
     let superseded_causes: BTreeSet<&Cause> = cause_counts.replaces.values().flatten().collect();
     let (mut superseded_reasons, mut change_messages) = (BTreeMap::new(), Vec::new());
+    let mut retired_causes = BTreeSet::new();
     let runs_by_cause = unlisted_causes.clone();
     let has_only_new_tables = tables.iter().all(|table| table.position().is_none());
     for table in tables.iter_mut() {
@@ -111,20 +118,24 @@ fn update_known_failure_tables(
         let runs = runs_by_cause.get(&cause).copied();
         let Some(frequency) = frequency_of(&cause, runs.unwrap_or(0)) else { continue };
         if superseded_causes.contains(&cause) {
-            change_messages.push(format!("replaced {cause}"));
+            change_messages.push(format!("replaced {}", describe_cause(&cause)));
             superseded_reasons.insert(
                 cause,
                 table.get("reason").and_then(Item::as_str).unwrap_or(DEFAULT_REASON).to_owned(),
             );
             continue;
         }
-        // Keep a known failure that did not occur this time, because it may just be rare.
-        let count = runs.map_or("0 runs; remove the entry if the bug is fixed".to_owned(), describe_runs);
-        change_messages.push(format!("updated {cause} ({count})"));
-        set_frequency(table, frequency);
+        if let Some(runs) = runs {
+            change_messages.push(format!("updated {} ({})", describe_cause(&cause), describe_runs(runs)));
+            set_frequency(table, frequency);
+        } else if is_retired(table, frequency.budget) {
+            change_messages.push(format!("removed {} (it no longer occurs)", describe_cause(&cause)));
+            retired_causes.insert(cause);
+        }
     }
     tables.retain(|table| {
-        parse_cause(table, test_name).is_none_or(|cause| !superseded_causes.contains(&cause))
+        parse_cause(table, test_name)
+            .is_none_or(|cause| !superseded_causes.contains(&cause) && !retired_causes.contains(&cause))
     });
     for (cause, runs) in unlisted_causes.into_iter().filter(|(cause, _)| !superseded_causes.contains(cause)) {
         let old_reasons = cause_counts
@@ -140,7 +151,7 @@ fn update_known_failure_tables(
         table["reason"] = if reason.is_empty() { DEFAULT_REASON } else { &reason }.into();
         frequency_of(cause, runs).into_iter().for_each(|frequency| set_frequency(&mut table, frequency));
         tables.push(table);
-        change_messages.push(format!("added {cause} ({})", describe_runs(runs)));
+        change_messages.push(format!("added {} ({})", describe_cause(cause), describe_runs(runs)));
     }
     // Comments at the end of the file belong to the table above them, so keep them above the appended
     // tables.
@@ -153,6 +164,16 @@ fn update_known_failure_tables(
     let new_text = document.to_string().replace("\r\n", "\n");
     let new_text = if text_without_bom.contains("\r\n") { new_text.replace('\n', "\r\n") } else { new_text };
     Ok((format!("{}{new_text}", &text[..text.len() - text_without_bom.len()]), change_messages))
+}
+
+/// Returns true if a recording with this budget, in which an entry's failure has not occurred, removes the entry. A smaller
+/// recording than the last one may just have missed a rare failure.
+fn is_retired(table: &Table, budget: u64) -> bool {
+    let number = |key| table.get(key)?.as_integer()?.try_into().ok();
+    number("runs").zip(number("budget")).is_none_or(|(runs, recorded_budget)| {
+        budget >= recorded_budget
+            || is_absence_significant(FailureFrequency::new(runs, recorded_budget), budget)
+    })
 }
 
 /// Describes how often a cause that has occurred did so in the test itself.
@@ -238,7 +259,7 @@ mod tests {
     fn converting_inline_known_failure_list_to_tables_keeps_its_comments() {
         let text = "# one\nknown_failure = [\n  # two\n  { property = 'progress', cause = 'a', reason = 'r' }, # three\n]\n\
                     [options]\n# pre_vote = 1\n";
-        let (new_text, _) = update_known_failure_tables(text, None, &cause_counts(&[]), |_, runs| {
+        let (new_text, _) = update_known_failure_tables(text, None, &cause_counts(&[("a", 1)]), |_, runs| {
             Some(FailureFrequency::new(runs, 7))
         })
         .unwrap();
@@ -249,19 +270,23 @@ mod tests {
     }
 
     #[test]
-    fn known_failure_that_did_not_occur_is_kept_with_zero_runs() {
-        let text =
-            "known_failure = [{ property = 'progress', cause = 'a', reason = 'mine' }]\nprogram = 'x'\n";
-        let (new_text, change_messages) =
-            update_known_failure_tables(text, None, &cause_counts(&[]), |_, runs| {
-                Some(FailureFrequency::new(runs, 7))
-            })
-            .unwrap();
-        let document: DocumentMut = new_text.parse().unwrap();
-        assert_eq!(
-            (document["program"].as_str(), document[KNOWN_FAILURE_KEY][0]["runs"].as_integer()),
-            (Some("x"), Some(0))
-        );
-        assert!(change_messages[0].ends_with("remove the entry if the bug is fixed)"), "{change_messages:?}");
+    fn known_failure_that_did_not_occur_is_removed_unless_a_smaller_recording_may_have_missed_it() {
+        for (counts, is_removed) in [
+            ("", true),
+            (", runs = 0, budget = 700", true),
+            (", runs = 3, budget = 7000", false),
+            (", runs = 300, budget = 7000", true),
+        ] {
+            let text = format!(
+                "known_failure = [{{ property = 'progress', cause = 'a'{counts} }}]\nprogram = 'x'\n"
+            );
+            let frequency_of = |_: &Cause, runs| Some(FailureFrequency::new(runs, 700));
+            let (new_text, messages) =
+                update_known_failure_tables(&text, None, &cause_counts(&[]), frequency_of).unwrap();
+            assert!(new_text.contains("program = 'x'"), "{new_text}");
+            assert_eq!(!new_text.contains("cause"), is_removed, "{new_text}");
+            assert_eq!(messages == ["removed progress: a (it no longer occurs)"], is_removed, "{messages:?}");
+            assert_eq!(new_text.contains("runs = 3"), !is_removed, "{new_text}");
+        }
     }
 }

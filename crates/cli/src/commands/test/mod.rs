@@ -24,6 +24,7 @@ use crate::input::batches::{PreparedScenario, load_scenarios, prepare_scenarios,
 use crate::input::load::LoadedScenario;
 use crate::input::overrides::uses_default_config;
 use crate::input::systems::select_system;
+use crate::input::variants::with_variants;
 use crate::output::capsule_store::file_name;
 use crate::output::eprint;
 use crate::project::Project;
@@ -229,7 +230,12 @@ fn load_cluster_scenarios(
     fuzz_args.runs.changes.time_scale = baseline.time_scale();
     let scenarios = load_scenarios(&fuzz_args.runs, global_args, program, systems)?;
     reject_capsules(&scenarios)?;
-    let mut scenarios = require_unique_names(scenarios)?;
+    let mut scenarios =
+        require_unique_names(with_variants(scenarios, &fuzz_args.runs.changes, program, systems)?)?;
+    for scenario in &mut scenarios {
+        // The project has asked for each of its files, even for a copy of a built-in scenario.
+        scenario.is_required = !suite::has_scenario(&scenario.file);
+    }
     for scenario in scenarios.iter_mut().filter(|scenario| suite::has_scenario(&scenario.file)) {
         // A suite scenario that the user's options rule out is reported as skipped, not as an error.
         (scenario.name, scenario.is_named_explicitly) = (scenario.file.clone(), false);
@@ -335,6 +341,11 @@ fn assign_seeds(
                     }
                 }
             };
+        if let Some(seeds) = budget.timed_seeds {
+            let budgeted_runs = scenario_info.seeds.count().try_into().unwrap_or(u64::MAX);
+            suite.set_budgeted_runs(scenario_info.scenario.name(), budgeted_runs);
+            scenario_info.seeds = seeds;
+        }
         batch.iter_mut().for_each(|batch| batch.seeds = scenario_info.seeds);
         true
     });
@@ -425,19 +436,13 @@ fn filter_scenarios(
 ) {
     let is_skipped = |row: &mut PreparedScenario<'_>| {
         let name = &row.scenario_info.name;
-        budget
-            .skipped_scenarios
-            .iter()
-            .any(|skipped_name| skipped_name == name || name.strip_prefix("suite/") == Some(skipped_name))
+        // Skipping a scenario skips its variants too.
+        let variant_suffix = row.scenario_info.variant.as_ref().map(|variant| format!(" ({variant})"));
+        let base_name = variant_suffix.and_then(|suffix| name.strip_suffix(&suffix));
+        let names = [Some(name.as_str()), name.strip_prefix("suite/"), base_name];
+        budget.skipped_scenarios.iter().any(|skipped_name| names.contains(&Some(skipped_name)))
     };
-    let skipped_names: Vec<String> =
-        rows.extract_if(.., is_skipped).map(|row| row.scenario_info.name).collect();
-    if !skipped_names.is_empty() {
-        suite.add_coverage_gap(
-            skipped_names.join(", "),
-            format!("remove from `skip` in [profile.{}]", test_args.profile),
-        );
-    }
+    suite.skip(rows.extract_if(.., is_skipped).map(|row| row.scenario_info.name).collect());
     let total_count = rows.len() + unloaded_scenario_count;
     rows.retain(|row| {
         let scenario = &row.scenario_info;

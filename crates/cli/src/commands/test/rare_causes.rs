@@ -42,7 +42,7 @@ impl CauseSearch {
     pub(super) fn new(report: &TestReport, jobs: Vec<Job>) -> Option<Self> {
         let results = report.record.results();
         let with_totals = |job: Job| {
-            let (_, summary) = results.iter().find(|(subject, _)| subject.file == job.file)?;
+            let (_, summary) = results.iter().find(|(subject, _)| subject.id() == job.file)?;
             let has_more_seeds = matches!(job.scenario.seeds(), Seeds::Free(_)) && summary.totals.steps > 0;
             has_more_seeds.then_some(SearchedScenario {
                 job,
@@ -126,26 +126,16 @@ impl CauseSearch {
         self.scenarios.iter().map(count).sum()
     }
 
-    /// Says how likely it is that the list is incomplete.
+    /// Says whether the list is likely to be incomplete.
     pub(super) fn describe(&self) -> String {
-        let percent = |expected: f64| (100.0 * (1.0 - (-expected).exp())).round().clamp(1.0, 99.0);
         let runs = pluralize(self.sum(|scenario| scenario.in_all.runs - scenario.in_test.runs), "more run");
-        let expected = self.expected_new_causes();
-        let mut text = if expected > 0.0 {
+        let mut text = if self.expected_new_causes() > 0.0 {
             format!(
-                "After {runs}, some causes have occurred only once. About {}% of tests with other seeds, or after an edit, will meet an \
-                 unlisted cause; to lower that, record with a larger --profile or --budget",
-                percent(expected)
+                "After {runs}, some causes have occurred only once, so your bugs probably fail in further ways. To list \
+                 those too, record with a larger --profile or --budget"
             )
         } else {
-            // That is the estimate if there were one such cause.
-            let share = self.sum(|scenario| scenario.in_test.steps) as f64
-                / self.sum(|scenario| scenario.in_all.steps) as f64;
-            format!(
-                "After {runs}, every cause has occurred at least twice, so the list is probably complete. The chance that a test with other \
-                 seeds meets an unlisted cause is below {}%",
-                percent(share)
-            )
+            format!("After {runs}, every cause has occurred at least twice")
         };
         if self.unlistable_runs > 0 {
             text += &format!(

@@ -4,6 +4,7 @@ use crate::baseline::comparison::{BaselineComparison, Change, Gap};
 use crate::baseline::rule::{MIN_FACTOR, MIN_SEEDS};
 use crate::encoding::big_numbers::DecimalString;
 use crate::outcome::failure_items::FailureItem;
+use crate::outcome::items::{Item, ItemKind};
 use crate::outcome::test_report::{Status, TestReport};
 use crate::sections::headline::{Severity, detail_line, fail_line, replay_line};
 use crate::sections::measures::{format_short, unit_name};
@@ -52,8 +53,15 @@ impl TestReport {
         Some(self.baseline_comparison.get_or_init(compare))
     }
 
+    pub(super) fn baseline_items(&self) -> Vec<Item> {
+        let to_item = |problem: FailureItem| {
+            ItemKind::BaselineMeasure.named(problem.title.clone()).with_problem(problem)
+        };
+        self.baseline_failures().into_iter().map(to_item).collect()
+    }
+
     /// One item for each scenario that is worse, with the largest change last.
-    pub(super) fn baseline_failures(&self) -> Vec<FailureItem> {
+    fn baseline_failures(&self) -> Vec<FailureItem> {
         let mut items: Vec<FailureItem> = Vec::new();
         for change in self.baseline_comparison().iter().flat_map(|comparison| comparison.worse.iter().rev()) {
             let title = format!("{} is worse than the baseline", printable(&change.scenario));

@@ -2,6 +2,7 @@
 //! whether that is enough to pass.
 
 use crate::outcome::failure_items::FailureItem;
+use crate::outcome::items::{Item, ItemKind, ItemPlace};
 use crate::outcome::test_report::parts::{Label, Part, PartRuns};
 use crate::outcome::test_report::suite_version::SUITE_VERSION;
 use crate::outcome::test_report::{Status, TestReport};
@@ -11,7 +12,7 @@ use crate::text::format::{format_number, pluralize, printable};
 use whitewater_campaign::shard::Shard;
 use whitewater_check::exemptions::{Cause, FailureFrequency};
 use whitewater_components::internal::{
-    ComponentFailure, ComponentKind, ComponentResults, RunCounts, kind_of_cause,
+    ComponentFailure, ComponentKind, ComponentResults, RunCounts, ScenarioResults, kind_of_cause,
 };
 
 /// Access to the components' results for the `whitewater` command, kept out of the stable API.
@@ -51,7 +52,7 @@ impl ComponentReportExt for TestReport {
                 .component(kind)
                 .filter(|results| !results.scenarios.is_empty())
                 .and_then(|results| Some(FailureFrequency::new(runs, results.budget?))),
-            None => self.suite.as_ref().filter(|_| !self.record.timed).map(|suite| {
+            None => self.suite.as_ref().map(|suite| {
                 FailureFrequency::new(runs, suite.budget()).with_suite_version(Some(SUITE_VERSION))
             }),
         }
@@ -139,8 +140,28 @@ impl Part for ComponentResults {
         Some(PartRuns { passed, failed, known, undecided: 0, skipped, unfinished: runs.unfinished() })
     }
 
-    fn failures(&self, _: &TestReport) -> Vec<FailureItem> {
-        distinct_failures(self, false).iter().map(|failure| component_failure_item(self, failure)).collect()
+    fn items(&self, _: &TestReport) -> Vec<Item> {
+        let failures = distinct_failures(self, false);
+        let to_item = |ScenarioResults { scenario, runs }: &ScenarioResults| {
+            let request = ItemKind::Scenario.named(scenario.name()).at(ItemPlace::Component(self.kind()));
+            let share =
+                |count, verb| format!("{} of {} {verb}", format_number(count), pluralize(runs.wanted, "run"));
+            // Each failure is listed once, with the scenario of its example.
+            let own_failures = failures.iter().filter(|failure| failure.scenario == *scenario);
+            let problems = Vec::from_iter(own_failures.map(|failure| component_failure_item(self, failure)));
+            if runs.failed > 0 || !problems.is_empty() {
+                Item { problems, ..request.with_status(Status::Violated, share(runs.failed, "failed")) }
+            } else if runs.unfinished() > 0 {
+                request.with_status(Status::Incomplete, share(runs.finished(), "finished"))
+            } else if runs.passed > 0 {
+                request.passed(share(runs.passed, "passed"))
+            } else if runs.known > 0 {
+                request.set_aside(share(runs.known, "had known failures"))
+            } else {
+                request.set_aside(share(runs.skipped, "did not apply"))
+            }
+        };
+        self.scenarios.iter().map(to_item).collect()
     }
 
     fn coverage_lines(&self, report: &TestReport) -> Vec<(&'static str, String)> {

@@ -2,12 +2,14 @@
 //! counts, and notes on what was not checked.
 
 use crate::encoding::exemptions::WaiverJson;
+use crate::outcome::items::{Item, ItemJson, ItemKind, ItemVerdict};
 use crate::outcome::test_report::advice::advice_notes;
 use crate::outcome::test_report::baseline::BaselineJson;
 use crate::outcome::test_report::component::component_notes;
 use crate::outcome::test_report::exemptions::KnownFailureResult;
 use crate::outcome::test_report::parts::{PartRuns, saturating_sum};
 use crate::outcome::test_report::regressions::RegressionCounts;
+use crate::outcome::test_report::scenario_items::ScenarioResult;
 use crate::outcome::test_report::suite::CoverageGap;
 use crate::outcome::test_report::{Regressions, Status, TestReport};
 use crate::sections::failure_groups::RetryResult;
@@ -41,6 +43,7 @@ pub(crate) struct Conclusion {
     regressions: Option<RegressionCounts>,
     /// The overall result as one line of text.
     pub(crate) text: String,
+    items: Vec<ItemJson>,
     /// Notes on the checks and features that the runs did not cover.
     pub(crate) notes: Vec<String>,
     /// The actions that had no effect in any run.
@@ -84,11 +87,11 @@ impl TestReport {
     #[must_use]
     pub fn closing_lines(&self) -> StyledText {
         let mut output = self.coverage_lines();
-        output.append(self.note_lines()).append(self.result_line());
+        output.append(self.note_lines()).append(self.undecided_sections(false)).append(self.result_line());
         output
     }
 
-    fn coverage_summary_lines(&self) -> Vec<(&'static str, String)> {
+    pub(super) fn coverage_summary_lines(&self) -> Vec<(&'static str, String)> {
         let mut lines = Vec::from_iter(self.parts().into_iter().flat_map(|part| part.coverage_lines(self)));
         lines.extend(self.filtered_components_line());
         lines.extend(self.not_tested.iter().map(CoverageGap::line));
@@ -147,6 +150,7 @@ impl TestReport {
             runs: run_counts,
             regressions,
             text,
+            items: self.items().into_iter().map(ItemJson::from).collect(),
             notes: self.notes(),
             warnings: self.warnings(),
             waivers: self.waivers().iter().map(WaiverJson::from_waiver).collect(),
@@ -189,23 +193,17 @@ impl TestReport {
             passed_scenarios.filter(|(subject, _)| expected_violation_note(subject).is_some()).count() as u64;
         let reproduced_failure_count = self.record.still_violated_properties().count() as u64;
         // A pass must not hide these. After a failure or an interruption, the notes suffice.
+        let has_passed = self.status() == Status::Passed;
         let count_open_misses = |is_counted: fn(&EvaluatedExpectation<'_>) -> bool| {
-            let expectations = results
-                .iter()
-                .flat_map(|(subject, summary)| evaluated_expectations(summary, &subject.scenario));
-            let open = expectations.filter(|it| {
-                matches!(it.status, ExpectationStatus::Inconclusive | ExpectationStatus::NotEvaluated)
-            });
-            if self.status() == Status::Passed { open.filter(is_counted).count() as u64 } else { 0 }
+            let open = self.open_expectations().into_iter().filter(|(_, it)| has_passed && is_counted(it));
+            open.count() as u64
         };
+        let undecided = self.undecided_items().len() as u64;
+        // The suite has faults that are meant to leave no quorum, so every test has such runs.
+        let recovery_gaps = self.recovery_gaps(runs).filter(|_| self.suite.is_none());
         let details = [
             self.regressions.as_ref().and_then(Regressions::limitations),
-            describe_if_nonzero(runs.excused, |n| {
-                format!("recovery not checked in {} (a fault or bad timing)", pluralize(n, "run"))
-            }),
             self.never_checked_recovery(),
-            runs.unprobed
-                .map(|n| format!("recovery partly checked in {} (-v says why)", pluralize(n, "run"))),
             describe_if_nonzero(self.sum_over_scenarios(|summary| summary.differing), |n| {
                 pluralize(n, "nondeterministic run")
             }),
@@ -227,10 +225,46 @@ impl TestReport {
             describe_if_nonzero(self.too_frequent_known_failures().count() as u64, |n| {
                 format!("{} more frequent than recorded", pluralize(n, "known failure"))
             }),
-            self.unchecked_features_text(),
+            describe_if_nonzero(undecided, |n| format!("{} undecided", pluralize(n, "item"))),
             self.incomplete_testing_failure().map(|incomplete_item| incomplete_item.details.concat()),
         ];
-        details.into_iter().flatten().chain(self.baseline_details()).chain(self.exemption_summary_parts())
+        let details = recovery_gaps.chain(details.into_iter().flatten());
+        details.chain(self.baseline_details()).chain(self.exemption_summary_parts())
+    }
+
+    fn recovery_gaps(&self, runs: &RunCounts) -> impl Iterator<Item = String> + use<> {
+        let excused = describe_if_nonzero(runs.excused, |n| {
+            format!("recovery not checked in {} (a fault or bad timing)", pluralize(n, "run"))
+        });
+        let partial = runs
+            .unprobed
+            .map(|n| format!("recovery partly checked in {} (-v says why)", pluralize(n, "run")));
+        excused.into_iter().chain(partial)
+    }
+
+    /// The expectations that these runs have not decided, and need not.
+    fn open_expectations(&self) -> Vec<(ScenarioResult<'_>, EvaluatedExpectation<'_>)> {
+        let mut open = Vec::new();
+        for result in self.scenario_results() {
+            let expectations = evaluated_expectations(result.summary, &result.subject.scenario).into_iter();
+            let is_open = |it: &EvaluatedExpectation<'_>| {
+                matches!(it.status, ExpectationStatus::Inconclusive | ExpectationStatus::NotEvaluated)
+                    && result.may_leave_open(it)
+            };
+            open.extend(expectations.filter(is_open).map(|expectation| (result, expectation)));
+        }
+        open
+    }
+
+    /// The undecided items that the result line does not describe.
+    pub(super) fn undecided_items(&self) -> Vec<Item> {
+        let mut items = self.items();
+        items.retain(|item| {
+            item.verdict == ItemVerdict::Undecided
+                && item.kind != ItemKind::Command
+                && !item.problems.is_empty()
+        });
+        items
     }
 
     /// Names the scenarios in which every run was excused.
@@ -252,9 +286,10 @@ impl TestReport {
 
     /// Returns notes that list the checks and runs that were skipped. A scenario that was skipped
     /// entirely has its own output line, so it gets no note.
-    fn notes(&self) -> Vec<String> {
+    pub(super) fn notes(&self) -> Vec<String> {
         let mut notes: Vec<String> =
             self.coverage_summary_lines().iter().map(|(label, line)| format!("{label}: {line}")).collect();
+        notes.extend(self.recovery_gaps(&self.run_counts()).filter(|_| self.suite.is_some()));
         notes.extend(DESIGN_REASONS.iter().filter_map(|reason| self.skipped_liveness_check_note(reason)));
         notes.extend(self.disabled_recovery_note());
         notes.extend(self.departure_notes());
@@ -265,14 +300,12 @@ impl TestReport {
         notes.extend(self.components.iter().flat_map(component_notes));
         notes.extend(self.exemption_notes());
         for ((subject, summary), &skipped_runs) in self.record.results().into_iter().zip(&self.skipped_runs) {
-            let skip_reasons = summary.refused.iter().filter(|_| summary.status() != ScenarioStatus::Refused);
+            let skip_reasons = summary
+                .refused
+                .iter()
+                .filter(|_| summary.status() != ScenarioStatus::Refused && !subject.is_required);
             notes.extend(skip_reasons.map(|reason| {
                 format!("skipped {} of {}: {reason}", pluralize(skipped_runs, "run"), subject.name)
-            }));
-            let min_runs = pluralize(subject.scenario.min_runs(), "run");
-            let inconclusive_expectations = summary.evaluate(&subject.scenario).inconclusive();
-            notes.extend(inconclusive_expectations.map(|expectation| {
-                format!("not checked in {} (needs {min_runs}): {expectation}", subject.name)
             }));
             // The whole suite has other scenarios for reads.
             if self.suite.as_ref().is_none_or(|suite| suite.is_filtered())
@@ -295,6 +328,7 @@ impl TestReport {
                 |counts: &ExpectationCounts| summary.held.saturating_sub(counts.met + counts.unmet);
             for ((_, key), counts) in &summary.expectations {
                 if passed_without(counts) > 0
+                    && (counts.met > 0 || !subject.requires_expectations())
                     && matches!(ExpectationKind::from_key(key), ExpectationKind::Condition(..))
                 {
                     let runs = pluralize(passed_without(counts), "run");
@@ -317,7 +351,7 @@ impl TestReport {
             notes.push("nothing was tested: this shard has no seeds".to_owned());
         }
         notes.extend(self.regressions.iter().flat_map(Regressions::notes));
-        notes.extend(self.undecided_expectations_note());
+        notes.extend(self.open_expectation_notes());
         let skipped_saved_failures =
             self.record.earlier.iter().filter(|failure| matches!(failure.fate, RetryResult::Refused(_)));
         notes.extend(describe_if_nonzero(skipped_saved_failures.count() as u64, |n| {
@@ -354,39 +388,41 @@ impl TestReport {
         })
     }
 
-    /// Returns a note that lists the cross-seed expectations (those evaluated over all seeds of a
-    /// scenario) that could not be decided, because too few runs finished or this is only one shard.
-    fn undecided_expectations_note(&self) -> Option<String> {
+    /// Names the expectations over many seeds that stay open, because too few runs finished or this is only one shard.
+    fn open_expectation_notes(&self) -> Vec<String> {
         const MAX_LISTED_EXPECTATIONS: usize = 3;
-        let (mut names, mut has_unfinished_runs, mut needed_seeds) = (Vec::new(), false, 2);
-        let has_one_scenario = self.record.results().len() == 1;
-        for (subject, summary) in self.record.results() {
-            let place = if has_one_scenario { String::new() } else { format!(" in {}", subject.name) };
-            let mut undecided = evaluated_expectations(summary, &subject.scenario);
-            undecided.retain(|expectation| {
-                expectation.status == ExpectationStatus::NotEvaluated
-                    && (expectation.is_unmet_sometimes() || expectation.bound.is_some())
-            });
-            undecided.sort_by_key(|expectation| expectation.bound.is_some());
-            for expectation in undecided {
+        let (mut notes, mut names) = (Vec::new(), Vec::new());
+        let (mut has_unfinished_runs, mut needed_seeds) = (false, 2);
+        let has_one_scenario = self.record.subjects.len() == 1;
+        for (ScenarioResult { subject, summary, .. }, expectation) in self.open_expectations() {
+            let min_runs = subject.scenario.min_runs();
+            if expectation.status == ExpectationStatus::Inconclusive {
+                let value = expectation.result.map_or("never".to_owned(), |result| result.measured);
+                notes.push(format!(
+                    "not checked in {} (needs {}): `{}`, so far {value}",
+                    subject.name,
+                    pluralize(min_runs, "run"),
+                    expectation.key
+                ));
+            } else if expectation.is_unmet_sometimes() || expectation.bound.is_some() {
+                let place = if has_one_scenario { String::new() } else { format!(" in {}", subject.name) };
                 names.push(format!("`{}`{place}", expectation.key));
                 has_unfinished_runs |= !summary.is_complete();
-                needed_seeds = needed_seeds.max(subject.scenario.min_runs());
+                needed_seeds = needed_seeds.max(min_runs);
             }
         }
         let remedy = match (self.assigned_shard == Shard::WHOLE, has_unfinished_runs) {
             (false, _) => "`merge` the shards".to_owned(),
             (true, true) => "let every run finish".to_owned(),
-            (true, false) if self.record.timed && self.suite.is_some() => "raise --for".to_owned(),
-            (true, false) if self.suite.is_some() => "raise --budget".to_owned(),
             (true, false) => format!("run with --seeds {needed_seeds} or more"),
         };
         let expectations = match names.len() {
-            0 => return None,
+            0 => return notes,
             1..=MAX_LISTED_EXPECTATIONS => names.join(", "),
             count => format!("{count} expectations, such as {} (-v lists them)", names[0]),
         };
-        Some(format!("too few runs to check {expectations}; {remedy}"))
+        notes.push(format!("too few runs to check {expectations}; {remedy}"));
+        notes
     }
 }
 

@@ -5,6 +5,7 @@ use crate::encoding::exemptions::KnownFailureJson;
 use crate::outcome::test_report::component::ComponentReportExt;
 use crate::outcome::test_report::{Suite, TestReport};
 use crate::sections::exemptions::{known_failure_note, known_failure_toml, waiver_note};
+use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use crate::text::styled::StyledText;
 use serde::Serialize;
@@ -14,9 +15,6 @@ use whitewater_campaign::shard::Shard;
 use whitewater_check::exemptions::{Cause, ExemptionSource, KnownFailure, Waiver};
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_sim::internal::is_unmet_cause;
-
-/// A failure that was recorded in fewer runs is often absent by chance.
-const MIN_RUNS_TO_EXPECT: u64 = 3;
 
 /// An entry of the known-failure list, and the number of runs that matched it, for the JSON report.
 #[derive(Debug, Serialize)]
@@ -85,15 +83,16 @@ impl TestReport {
         output
     }
 
-    fn has_counted_all_runs(&self, cause: &Cause) -> bool {
-        match self.component_of(cause) {
-            Some(results) => {
-                self.assigned_shard == Shard::WHOLE
-                    && !results.filtered
-                    && results.total_runs().unfinished() == 0
+    pub(super) fn has_counted_all_runs(&self, cause: &Cause) -> bool {
+        !self.record.timed
+            && match self.component_of(cause) {
+                Some(results) => {
+                    self.assigned_shard == Shard::WHOLE
+                        && !results.filtered
+                        && results.total_runs().unfinished() == 0
+                }
+                None => self.is_whole_suite() && !self.suite.as_ref().is_some_and(Suite::is_filtered),
             }
-            None => self.is_whole_suite() && !self.suite.as_ref().is_some_and(Suite::is_filtered),
-        }
     }
 
     /// Returns the waivers (properties exempt from checking) of the project and of every scenario.
@@ -122,7 +121,7 @@ impl TestReport {
             .collect()
     }
 
-    fn known_failure_occurrences(&self, known: &KnownFailure) -> Option<&CauseOccurrences> {
+    pub(super) fn known_failure_occurrences(&self, known: &KnownFailure) -> Option<&CauseOccurrences> {
         let saved_failure_occurrences = || self.causes.new.get(&known.cause).filter(|count| count.runs == 0);
         self.causes.known.get(&known.cause).or_else(saved_failure_occurrences)
     }
@@ -210,15 +209,12 @@ impl TestReport {
                     "was not counted, because only regressions ran".to_owned()
                 }
                 None if self.assigned_shard != Shard::WHOLE => "did not occur in this shard".to_owned(),
+                None if self.is_fixed(known) => continue,
                 // A few runs, or those of another part, say nothing about whether the bug is fixed. Nor does a rare bug's absence.
-                None if self.frequency_of(&known.cause, 0).is_none()
-                    || known.recorded.is_some_and(|recorded| recorded.runs < MIN_RUNS_TO_EXPECT)
-                    || !self.has_counted_all_runs(&known.cause) =>
-                {
+                None => {
                     uncounted.push(known);
                     continue;
                 }
-                None => "did not occur in these runs; remove it if fixed".to_owned(),
             };
             notes.push(known_failure_note(known, &status));
         }
@@ -239,7 +235,7 @@ impl TestReport {
     pub(super) fn example_run(&self, occurrences: &CauseOccurrences) -> Option<String> {
         let (seed, name) = occurrences.example.as_ref()?;
         let subject = self.record.subjects.iter().find(|subject| subject.scenario.name() == name);
-        Some(format!("seed {seed} of {}", subject.map_or(name, |subject| &subject.file)))
+        Some(format!("seed {seed} of {}", subject.map_or_else(|| name.clone(), Subject::id)))
     }
 
     /// Returns a warning about the known failures that have no limit on the number of matching runs.
@@ -255,7 +251,7 @@ impl TestReport {
             true => {
                 format!("`{}` sets limits in whitewater.toml", self.record_command("--record-known-failures"))
             }
-            false => "limits apply only to `whitewater test` without --for".to_owned(),
+            false => "limits apply only to `whitewater test`".to_owned(),
         };
         let count_text = pluralize(unbounded_known_failures.len() as u64, "unbounded known failure");
         (!unbounded_known_failures.is_empty() && !self.has_only_regressions())

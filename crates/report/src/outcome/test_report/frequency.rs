@@ -1,16 +1,19 @@
-//! Checks that no known failure occurs much more often than the frequency recorded for it in
-//! `whitewater.toml`.
+//! Compares how often each known failure occurs with the frequency recorded for it in `whitewater.toml`.
 //!
-//! A new bug can match an existing known-failure entry. Its only symptom is then a higher number of
-//! failing runs.
+//! A new bug can match an existing entry. Its only symptom is then a higher number of failing runs. And an entry that
+//! outlives its bug would hide the return of that bug.
 
 use crate::outcome::failure_items::FailureItem;
+use crate::outcome::items::{Item, ItemKind};
 use crate::outcome::test_report::component::ComponentReportExt;
 use crate::outcome::test_report::suite_version::{SUITE_VERSION, counted_in_suite, first_suite_version};
-use crate::outcome::test_report::{Status, TestReport};
+use crate::outcome::test_report::{Regression, RegressionStatus, Status, TestReport};
+use crate::sections::exemptions::describe_cause;
 use crate::sections::headline::{Severity, detail_line, fail_line, replay_line};
+use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::StyledText;
+use whitewater_campaign::summary::Summary;
 use whitewater_check::exemptions::{Cause, FailureFrequency, KnownFailure};
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 
@@ -52,7 +55,82 @@ pub(super) fn max_matching_runs(recorded_frequency: FailureFrequency, step_budge
     u64::try_from(limit / MILLIRUNS_PER_RUN).unwrap_or(u64::MAX)
 }
 
+/// Returns true if chance does not explain that a failure with this frequency is absent from a test with this budget.
+#[must_use]
+pub fn is_absence_significant(recorded: FailureFrequency, budget: u64) -> bool {
+    const MAX_CHANCE: f64 = 0.001;
+    // If the failure were still as frequent, each of its runs would have fallen into the recording with this probability.
+    let share = recorded.budget as f64 / (recorded.budget as f64 + budget as f64);
+    share.powf(recorded.runs as f64) < MAX_CHANCE
+}
+
 impl TestReport {
+    pub(super) fn known_failure_items(&self) -> Vec<Item> {
+        let to_item = |known: &KnownFailure| {
+            let request =
+                ItemKind::KnownFailure.named(format!("known failure `{}`", describe_cause(&known.cause)));
+            if let Some(problem) = self.excess_of(known) {
+                return request.with_problem(problem);
+            }
+            match self.known_failure_occurrences(known) {
+                None if self.is_fixed(known) => request.undecided(
+                    "it no longer occurs, so its entry would hide the bug's return; remove it with",
+                    Some(self.record_command("--record-known-failures")),
+                ),
+                None => request.set_aside("did not occur in these runs"),
+                Some(count) if count.runs == 0 => request.set_aside("occurred in a saved failure"),
+                Some(count) => request.set_aside(format!("occurred in {}", pluralize(count.runs, "run"))),
+            }
+        };
+        self.known_failures().into_iter().map(to_item).collect()
+    }
+
+    /// Returns true if the absence of a known failure shows that its bug is fixed.
+    pub(super) fn is_fixed(&self, known: &KnownFailure) -> bool {
+        let (Some(recorded), Some(current)) = (known.recorded, self.frequency_of(&known.cause, 0)) else {
+            return false;
+        };
+        // Another profile may skip the scenarios in which it occurs, and `--set` may rule out its faults.
+        let skips_scenarios = self.suite.as_ref().is_some_and(|suite| !suite.skipped.is_empty());
+        let is_comparable = self.has_counted_all_runs(&known.cause)
+            && !(self.interrupted || self.exemptions.accepts_all_causes())
+            && self.record.subjects.iter().all(|subject| subject.asked.settings.is_empty())
+            && counted_in_suite(known).is_none_or(|version| version == SUITE_VERSION)
+            && (recorded.budget == current.budget || !skips_scenarios);
+        // A rare failure is often absent by chance, but its regression keeps failing until the bug is fixed.
+        let has_passed = |test: &Regression| {
+            test.status == RegressionStatus::Passed
+                && test.recorded.as_deref() == Some(known.cause.property().name())
+        };
+        let is_confirmed = recorded.runs > 0
+            && current.budget >= recorded.budget
+            && self.known_failures().iter().all(|other| self.known_failure_occurrences(other).is_none())
+            && self.regressions.iter().flat_map(|regressions| &regressions.results).any(has_passed);
+        is_comparable && (is_confirmed || is_absence_significant(recorded, current.budget))
+    }
+
+    /// The runs with a known failure that count towards its limit. With `--for`, a scenario may have had more runs than the
+    /// budget pays for, and its count is scaled down to those.
+    fn runs_within_budget(&self, cause: &Cause, runs: u64) -> u64 {
+        let scale = |count: u64, budgeted: u64, finished: u64| {
+            count as f64 * (budgeted as f64 / finished.max(1) as f64).min(1.0)
+        };
+        if !self.record.timed {
+            return runs;
+        }
+        if let Some(results) = self.component_of(cause) {
+            return scale(runs, results.budgeted_runs.unwrap_or(0), results.total_runs().finished()) as u64;
+        }
+        let of_scenario = |(subject, summary): (&Subject, &Summary)| {
+            let name = subject.scenario.name();
+            let count = self.causes.by_scenario.get(&(name.to_owned(), cause.clone()))?;
+            // A scenario with a fixed seed has the same run under any limit.
+            let budgeted = self.suite.as_ref()?.budgeted_runs.get(name).copied().unwrap_or(1);
+            Some(scale(*count, budgeted, summary.totals.runs))
+        };
+        self.executed_scenarios().filter_map(of_scenario).sum::<f64>() as u64
+    }
+
     /// Returns how many runs may match a known failure before the command fails. `None` if the project
     /// file records no frequency for it, or if the command is not `whitewater test`.
     pub(super) fn known_failure_run_limit(&self, known: &KnownFailure) -> Option<u64> {
@@ -96,13 +174,13 @@ impl TestReport {
     /// Notes on known failures that an upgrade has outdated.
     pub(super) fn outdated_known_failure_notes(&self) -> Vec<String> {
         let command = self.record_command("--record-known-failures");
-        let describe_cause = |cause: &Cause| {
+        let describe = |cause: &Cause| {
             format!(
                 "the check behind `{}` is newer than your known failures, so the bug may be an old one; if so, run `{command}`",
-                printable(&cause.to_string())
+                describe_cause(cause)
             )
         };
-        let mut notes = Vec::from_iter(self.causes_of_newer_checks().into_iter().map(describe_cause));
+        let mut notes = Vec::from_iter(self.causes_of_newer_checks().into_iter().map(describe));
         let stale = self.stale_known_failures();
         if !stale.is_empty() {
             let effect = if stale.iter().any(|known| self.was_counted_in_long_runs(known)) {
@@ -130,33 +208,41 @@ impl TestReport {
 
     /// Returns the known failures that matched significantly more runs than were recorded.
     pub(super) fn too_frequent_known_failures(&self) -> impl Iterator<Item = (&KnownFailure, FailureItem)> {
-        self.known_failures().into_iter().filter_map(|known| {
-            let (occurrences, limit) =
-                (self.causes.known.get(&known.cause)?, self.known_failure_run_limit(known)?);
-            let recorded_frequency = known.recorded.filter(|_| occurrences.runs > limit)?;
-            let message = format!(
-                "`{}` matched {}, and at most {} may: its entry records {} with a budget of {}",
-                printable(&known.cause.to_string()),
-                pluralize(occurrences.runs, "run"),
-                format_number(limit),
-                pluralize(recorded_frequency.runs, "run"),
-                pluralize(recorded_frequency.budget, "step"),
-            );
-            let title = "known failure is more frequent than recorded".to_owned();
-            let mut item = FailureItem::new(Status::of_failure(known.cause.property()), title, message);
-            item.details.push(format!(
-                "A new bug may have the same cause. If not, run `{}`.",
-                self.record_command("--record-known-failures")
-            ));
-            item.replay_command = occurrences.example.as_ref().and_then(|(seed, name)| {
-                if let Some(results) = self.component_of(&known.cause) {
-                    return Some(format!("{} why {} --seed {seed}", results.command, printable(name)));
-                }
-                let subject = self.record.subjects.iter().find(|subject| subject.scenario.name() == name)?;
-                Some(subject.rerun_command(*seed, "--no-known-failures"))
-            });
-            Some((known, item))
-        })
+        self.known_failures().into_iter().filter_map(|known| Some((known, self.excess_of(known)?)))
+    }
+
+    fn excess_of(&self, known: &KnownFailure) -> Option<FailureItem> {
+        let occurrences = self.causes.known.get(&known.cause)?;
+        let limit = self.known_failure_run_limit(known)?;
+        let counted_runs = self.runs_within_budget(&known.cause, occurrences.runs);
+        let recorded_frequency = known.recorded.filter(|_| counted_runs > limit)?;
+        let scaled = if counted_runs < occurrences.runs {
+            format!(" ({} at the profile's budget)", format_number(counted_runs))
+        } else {
+            String::new()
+        };
+        let message = format!(
+            "`{}` matched {}{scaled}, and at most {} may: its entry records {} with a budget of {}",
+            describe_cause(&known.cause),
+            pluralize(occurrences.runs, "run"),
+            format_number(limit),
+            pluralize(recorded_frequency.runs, "run"),
+            pluralize(recorded_frequency.budget, "step"),
+        );
+        let title = "known failure is more frequent than recorded".to_owned();
+        let mut item = FailureItem::new(Status::of_failure(known.cause.property()), title, message);
+        item.details.push(format!(
+            "A new bug may have the same cause. If not, run `{}`.",
+            self.record_command("--record-known-failures")
+        ));
+        item.replay_command = occurrences.example.as_ref().and_then(|(seed, name)| {
+            if let Some(results) = self.component_of(&known.cause) {
+                return Some(format!("{} why {} --seed {seed}", results.command, printable(name)));
+            }
+            let subject = self.record.subjects.iter().find(|subject| subject.scenario.name() == name)?;
+            Some(subject.rerun_command(*seed, "--no-known-failures"))
+        });
+        Some(item)
     }
 
     /// Formats a failure section for each known failure that occurred more often than its limit allows.

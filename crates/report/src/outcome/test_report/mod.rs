@@ -1,6 +1,6 @@
 //! Derives the overall result of the `run`, `fuzz` and `merge` commands from their simulation runs.
 //!
-//! The exit code and every output format take the result from [`TestReport`], so they cannot disagree.
+//! The exit code and every output format take the result from the items of [`TestReport`], so they cannot disagree.
 
 mod advice;
 mod baseline;
@@ -12,17 +12,20 @@ mod observed;
 mod parts;
 mod problems;
 mod regressions;
+mod scenario_items;
 pub(crate) mod suite;
 pub(crate) mod suite_version;
 mod text;
 
 pub use crate::outcome::status::Status;
 pub(crate) use conclusion::Conclusion;
+pub use frequency::is_absence_significant;
 pub use regressions::{Regression, RegressionStatus, Regressions};
 pub use suite::Suite;
 
 use crate::baseline::comparison::BaselineComparison;
 use crate::outcome::identity::Identity;
+use crate::outcome::items::{Item, ItemKind, ItemPlace};
 use crate::outcome::record::{Record, Shards};
 use crate::subject::Subject;
 use std::collections::BTreeMap;
@@ -77,6 +80,8 @@ pub struct TestReport {
     pub(crate) skipped_runs: Vec<u128>,
     /// The shard of the campaign that this command was asked to run, or `Shard::WHOLE`.
     pub(crate) assigned_shard: Shard,
+    /// Whether the command is `run`, whose user may ask for a single seed of a scenario that is written for many.
+    pub(crate) is_of_run_command: bool,
     /// In a checkpoint: the job index and seed of each run that was in progress.
     pub(crate) cancelled_runs: Vec<(usize, u64)>,
     /// Computed when it is first needed, which is never before all runs are in the report.
@@ -108,7 +113,7 @@ impl TestReport {
     pub fn of_scenarios(subjects: Vec<Subject>, summaries: Vec<Summary>) -> Self {
         let (groups, retried_failures, hung_runs) = Default::default();
         let shards = Shards::from_shard(Shard::WHOLE);
-        Self::new(Record {
+        let report = Self::new(Record {
             subjects,
             summaries,
             groups,
@@ -117,7 +122,8 @@ impl TestReport {
             shards,
             named: 0,
             timed: false,
-        })
+        });
+        Self { is_of_run_command: true, ..report }
     }
 
     /// Creates a report with the given number of skipped runs for each scenario.
@@ -138,6 +144,7 @@ impl TestReport {
             suite: None,
             components: Vec::new(),
             not_tested: Vec::new(),
+            is_of_run_command: false,
             cancelled_runs: Vec::new(),
             baseline_comparison: OnceLock::new(),
             evidence,
@@ -170,15 +177,30 @@ impl TestReport {
         }
     }
 
-    /// Returns the command's overall status: the worst status of any scenario or other problem.
+    /// Lists everything that the user asked for, each with its verdict.
+    pub(crate) fn items(&self) -> Vec<Item> {
+        let mut items = Vec::from_iter(self.parts().into_iter().flat_map(|part| part.items(self)));
+        items.extend(self.known_failure_items());
+        items.extend(self.baseline_items());
+        items.extend(
+            self.incomplete_testing_failure()
+                .map(|problem| ItemKind::Command.named(problem.title.clone()).with_problem(problem)),
+        );
+        items
+    }
+
+    /// Returns the command's overall status, which is the worst of any item.
     #[must_use]
     pub fn status(&self) -> Status {
-        let of_scenarios = self.parts().into_iter().map(|part| part.scenario_status(self));
-        self.problems()
-            .iter()
-            .map(|problem| problem.status)
-            .chain(of_scenarios)
-            .fold(Status::Passed, Status::max)
+        self.items().iter().map(|item| item.status).fold(Status::Passed, Status::max)
+    }
+
+    /// The scenario of a cluster to which an item belongs.
+    pub(crate) fn subject_of(&self, item: &Item) -> Option<&Subject> {
+        match item.place {
+            ItemPlace::Scenario(position) => Some(&self.record.subjects[position]),
+            ItemPlace::Component(_) | ItemPlace::Command => None,
+        }
     }
 
     fn has_only_regressions(&self) -> bool {

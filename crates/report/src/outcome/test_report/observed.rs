@@ -1,12 +1,14 @@
 //! Determines which Raft features and properties `whitewater test` actually tested. A check counts
 //! as run only if the system under test reported the events that the check examines.
 
+use crate::outcome::items::{Item, ItemKind};
 use crate::outcome::test_report::{Suite, TestReport};
 use crate::sections::checks::{
     CORE_RAFT_CHECKS, FIGURE_2_CHECKS, RAFT_FEATURES, RaftFeature, check_not_run_in_kit_message,
     check_not_run_message,
 };
 use crate::text::format::{format_number, pluralize, printable};
+use std::collections::BTreeSet;
 use whitewater_campaign::fuzz::CauseOccurrences;
 use whitewater_campaign::shard::Shard;
 use whitewater_check::internal::departures::Departure;
@@ -70,11 +72,34 @@ impl TestReport {
         })
     }
 
-    /// Returns the `NOT CHECKED: ...` text for the final result line, which lists the Raft features
-    /// that the system enables but whose checks did not all run.
-    pub(super) fn unchecked_features_text(&self) -> Option<String> {
-        let names: Vec<&str> = self.unchecked_features().map(|feature| feature.name).collect();
-        (self.is_whole_suite() && !names.is_empty()).then(|| format!("NOT CHECKED: {}", names.join(", ")))
+    /// One item for each feature that the system declares and the runs enabled. Only a whole suite tries them all.
+    pub(super) fn feature_items(&self) -> Vec<Item> {
+        let Some(suite) = self.suite.as_ref().filter(|suite| self.is_whole_suite() && !suite.is_filtered())
+        else {
+            return Vec::new();
+        };
+        // A failure ends runs early, and so may be why a check never ran.
+        let has_failed = self.record.summaries.iter().any(|summary| summary.violated + summary.unmet > 0);
+        let describe = if suite.is_kit { check_not_run_in_kit_message } else { check_not_run_message };
+        let to_item = |feature: RaftFeature| {
+            let request = ItemKind::Feature.named(format!("feature {}", feature.name));
+            let checks = || feature.required_checks.iter().copied();
+            let missing = Vec::from_iter(checks().filter(|check| self.unwaived_check_never_ran(*check)));
+            if missing.is_empty() && checks().any(|check| self.check_never_ran(check)) {
+                return Some(request.set_aside("its property is waived"));
+            }
+            if missing.is_empty() {
+                return Some(request.passed("its checks ran"));
+            }
+            let properties = BTreeSet::from_iter(missing.iter().map(|check| check.property().name()));
+            let reason = format!(
+                "no run checked {}. Report that, raise the budget if it is small, or waive {}",
+                Vec::from_iter(missing.into_iter().map(describe)).join(". Nor "),
+                Vec::from_iter(properties).join(" and ")
+            );
+            (!has_failed).then(|| request.undecided(reason, None))
+        };
+        self.enabled_features().filter_map(to_item).collect()
     }
 
     /// Returns the names of the enabled Raft features whose required checks all ran.

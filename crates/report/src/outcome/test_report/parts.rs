@@ -1,14 +1,13 @@
 //! The parts of a result: the cluster, the regression tests and each component. The status, the result line and the
 //! CI formats combine what the parts supply.
 
-use crate::outcome::failure_items::FailureItem;
+use crate::outcome::items::Item;
 use crate::outcome::test_report::{Regression, Regressions, Status, TestReport};
-use crate::sections::totals::Tally;
 use crate::subject::SystemUnderTest;
 use crate::text::format::pluralize;
 use whitewater_campaign::internal::undecided_runs;
 use whitewater_campaign::shard::Shard;
-use whitewater_campaign::summary::Summary;
+use whitewater_campaign::summary::{ScenarioStatus, Summary};
 
 /// One thing that a command has tested.
 pub(crate) trait Part {
@@ -19,13 +18,8 @@ pub(crate) trait Part {
         None
     }
 
-    /// The status that follows from the summaries of scenarios.
-    fn scenario_status(&self, _report: &TestReport) -> Status {
-        Status::Passed
-    }
-
-    /// The failures that are in no scenario's summary.
-    fn failures(&self, report: &TestReport) -> Vec<FailureItem>;
+    /// What the user asked of it, with the verdicts.
+    fn items(&self, report: &TestReport) -> Vec<Item>;
 
     /// The lines `tested`, `not reached` and `not tested`, as pairs of label and text.
     fn coverage_lines(&self, _report: &TestReport) -> Vec<(&'static str, String)> {
@@ -119,12 +113,12 @@ impl Part for Cluster {
         })
     }
 
-    fn scenario_status(&self, report: &TestReport) -> Status {
-        Status::of_scenarios(&Tally::from_scenario_results(&report.record.results()))
-    }
-
-    fn failures(&self, report: &TestReport) -> Vec<FailureItem> {
-        report.saved_and_hung_failures()
+    fn items(&self, report: &TestReport) -> Vec<Item> {
+        let mut items = Vec::from_iter(report.scenario_results().flat_map(|result| result.items()));
+        items.extend(report.skipped_scenario_items());
+        items.extend(report.feature_items());
+        items.extend(report.saved_and_hung_items());
+        items
     }
 
     fn coverage_lines(&self, report: &TestReport) -> Vec<(&'static str, String)> {
@@ -138,7 +132,7 @@ impl Part for Cluster {
             (Status::Incomplete, format!("{scenarios} did not run within the time limit (--for)"))
         } else if unfinished_count > 0 {
             (Status::Incomplete, format!("{scenarios} did not finish"))
-        } else if self.scenario_status(report) == Status::NothingRan {
+        } else if report.record.summaries.iter().all(|summary| summary.status() == ScenarioStatus::Refused) {
             (Status::NothingRan, "every scenario was skipped".to_owned())
         } else {
             (Status::Incomplete, report.insufficient_coverage_reason()?)
@@ -158,8 +152,8 @@ impl Part for Regressions {
         system.map(Label::from).into_iter().chain(components.map(Label::from)).collect()
     }
 
-    fn failures(&self, _: &TestReport) -> Vec<FailureItem> {
-        self.failure_items().collect()
+    fn items(&self, _: &TestReport) -> Vec<Item> {
+        self.results.iter().map(|test| test.item(&self.command)).collect()
     }
 
     fn missing_evidence(&self, report: &TestReport) -> Option<(Status, String)> {

@@ -1,7 +1,7 @@
-//! Problems that fail a command but appear in no scenario's summary: saved failures that still
-//! reproduce, the components' failures, hung runs and missing runs.
+//! The items that appear in no scenario's summary: saved failures, hung runs and missing runs.
 
 use crate::outcome::failure_items::FailureItem;
+use crate::outcome::items::{Item, ItemKind};
 use crate::outcome::test_report::{Status, TestReport};
 use crate::sections::failure_groups::{HungRun, RetriedFailure, RetryResult};
 use crate::sections::headline::property_heading;
@@ -11,21 +11,19 @@ use whitewater_campaign::shard::Shard;
 use whitewater_check::property::Property;
 
 impl TestReport {
-    /// Returns all problems that are not part of a scenario's summary.
-    pub(crate) fn problems(&self) -> Vec<FailureItem> {
-        let failures = self.parts().into_iter().flat_map(|part| part.failures(self));
-        failures
-            .chain(self.too_frequent_known_failures().map(|(_, item)| item))
-            .chain(self.baseline_failures())
-            .chain(self.incomplete_testing_failure())
+    pub(super) fn saved_and_hung_items(&self) -> Vec<Item> {
+        let saved = self.record.earlier.iter().map(|failure| {
+            let request = ItemKind::SavedFailure.named(format!("saved failure {}", failure.capsule));
+            match &failure.fate {
+                RetryResult::Fails => request.with_problem(self.saved_failure_item(failure)),
+                RetryResult::Fixed => request.passed("no longer reproduces"),
+                RetryResult::Refused(reason) => request.set_aside(reason),
+            }
+        });
+        let hung = self.record.hung.iter().map(|run| self.hung_run_item(run));
+        saved
+            .chain(hung.map(|problem| ItemKind::Command.named(problem.title.clone()).with_problem(problem)))
             .collect()
-    }
-
-    pub(super) fn saved_and_hung_failures(&self) -> Vec<FailureItem> {
-        let reproduced_failures =
-            self.record.earlier.iter().filter(|failure| failure.fate == RetryResult::Fails);
-        let hung_run_items = self.record.hung.iter().map(|hung_run| self.hung_run_item(hung_run));
-        reproduced_failures.map(|failure| self.saved_failure_item(failure)).chain(hung_run_items).collect()
     }
 
     fn saved_failure_item(&self, failure: &RetriedFailure) -> FailureItem {
@@ -56,7 +54,7 @@ impl TestReport {
     }
 
     fn hung_run_item(&self, HungRun { scenario, seed, .. }: &HungRun) -> FailureItem {
-        let subject = self.record.subjects.iter().find(|subject| subject.file == *scenario);
+        let subject = self.record.subjects.iter().find(|subject| subject.id() == *scenario);
         let title = format!("seed {seed} of {scenario} hung");
         FailureItem {
             replay_command: subject.map(|subject| subject.rerun_command(*seed, "")),

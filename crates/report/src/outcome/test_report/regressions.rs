@@ -1,6 +1,7 @@
 //! The results of the regression tests of `whitewater test`.
 
 use crate::outcome::failure_items::FailureItem;
+use crate::outcome::items::{Item, ItemKind};
 use crate::outcome::status::Status;
 use crate::sections::headline::{
     FailureSection, Severity, detail_line, fail_line, failure_name, replay_line,
@@ -27,11 +28,11 @@ pub enum RegressionStatus {
     Failed,
     /// Two runs of the same schedule gave different results.
     Nondeterministic,
-    /// The test's failure is listed as a known failure, or the property that it tests is waived.
+    /// A known failure occurred in its runs, or the property that it tests is waived.
     Skipped,
     /// The test's file is corrupt, or the system under test does not support the test.
     CannotRun,
-    /// No run of the test failed, but a known failure terminated one of the runs early.
+    /// No run of the test failed, but none reached the check that had failed.
     Inconclusive,
 }
 
@@ -103,16 +104,26 @@ impl Regression {
         self.heading.clone().or_else(|| Some(failure_name(self.violated_property()?, &self.facts)))
     }
 
-    /// Returns the failure to report for this test, or `None` if the test passed, was skipped or was
-    /// inconclusive.
-    pub(crate) fn failure_item(&self, program: &str) -> Option<FailureItem> {
-        let status = match self.status {
-            RegressionStatus::Passed | RegressionStatus::Skipped | RegressionStatus::Inconclusive => {
-                return None;
+    pub(super) fn item(&self, program: &str) -> Item {
+        let request = ItemKind::Regression.named(self.title());
+        match self.status {
+            RegressionStatus::Passed => request.passed(&self.evidence),
+            RegressionStatus::Skipped => request.set_aside(&self.evidence),
+            RegressionStatus::Inconclusive | RegressionStatus::CannotRun => {
+                request.undecided(&self.evidence, None)
             }
-            RegressionStatus::CannotRun => Status::Incomplete,
-            RegressionStatus::Nondeterministic => Status::Nondeterministic,
-            RegressionStatus::Failed => self.violated_property().map_or(Status::Violated, Status::of_failure),
+            RegressionStatus::Failed | RegressionStatus::Nondeterministic => {
+                request.with_problem(self.failure_item(program))
+            }
+        }
+    }
+
+    fn failure_item(&self, program: &str) -> FailureItem {
+        assert!(self.has_failed(), "{} is {:?}", self.name, self.status);
+        let status = if self.status == RegressionStatus::Nondeterministic {
+            Status::Nondeterministic
+        } else {
+            self.violated_property().map_or(Status::Violated, Status::of_failure)
         };
         let subcommand = match (status, &self.property) {
             (Status::Nondeterministic, _) => "run --twice",
@@ -124,7 +135,7 @@ impl Regression {
         item.details.extend(self.facts.iter().cloned());
         item.replay_command =
             self.file.as_ref().map(|file| format!("{program} {subcommand} {}", shell_quote(file)));
-        Some(FailureItem { capsule_path: self.file.clone(), ..item })
+        FailureItem { capsule_path: self.file.clone(), ..item }
     }
 
     pub(crate) fn title(&self) -> String {
@@ -257,10 +268,6 @@ impl Regressions {
         }
     }
 
-    pub(super) fn failure_items(&self) -> impl Iterator<Item = FailureItem> {
-        self.results.iter().filter_map(|test| test.failure_item(&self.command))
-    }
-
     /// Returns the status and error message for a command that ran too few regression tests to pass.
     /// `is_unsharded` is true if the command was meant to run all tests, not one shard of them.
     pub(super) fn too_few_tests_status(&self, is_unsharded: bool) -> Option<(Status, String)> {
@@ -273,11 +280,8 @@ impl Regressions {
     }
 
     pub(super) fn notes(&self) -> impl Iterator<Item = String> {
-        let format_note = |test: &Regression| format!("{}: {}", test.title(), test.evidence);
-        let skipped_notes = self
-            .tests_with_status(RegressionStatus::Skipped)
-            .map(move |test| format!("skipped {}", format_note(test)));
-        skipped_notes.chain(self.tests_with_status(RegressionStatus::Inconclusive).map(format_note))
+        let skipped = self.tests_with_status(RegressionStatus::Skipped);
+        skipped.map(|test| format!("skipped {}: {}", test.title(), test.evidence))
     }
 
     /// Says for the result line how many tests passed with fewer attempts than usual, and why.
@@ -290,20 +294,19 @@ impl Regressions {
     }
 
     /// Formats a `PASS` line for each regression test that passed.
-    pub(super) fn passed_lines(&self, verbose: bool) -> StyledText {
+    pub(super) fn passed_lines(&self) -> StyledText {
         let mut output = StyledText::new();
         for test in self.tests_with_status(RegressionStatus::Passed) {
-            let description = if verbose { test.evidence.clone() } else { pluralize(test.runs, "run") };
             let limitation = test.limitation.as_ref().map_or(String::new(), |reason| format!("; {reason}"));
-            let line = format!(" {}: {description}{limitation}", test.title());
+            let line = format!(" {}: {}{limitation}", test.title(), test.evidence);
             output.add(Style::Good, "PASS").plain(line).end_line();
         }
         output
     }
 
     pub(super) fn failure_sections(&self) -> impl Iterator<Item = FailureSection> {
-        self.results.iter().filter_map(|test| {
-            let FailureItem { title, replay_command: command, .. } = test.failure_item(&self.command)?;
+        self.results.iter().filter(|test| test.has_failed()).map(|test| {
+            let FailureItem { title, replay_command: command, .. } = test.failure_item(&self.command);
             let mut text = match test.failure_name() {
                 Some(name) => fail_line(&name, &title),
                 None => fail_line(&title, ""),
@@ -313,7 +316,7 @@ impl Regressions {
             command.iter().for_each(|command| _ = text.append(replay_line(command)));
             let severity = test.violated_property().map_or(Severity::Expectation, Severity::from_property);
             // Without a property, the file is a scenario that records no failure.
-            Some(FailureSection { severity, text, capsule: test.property.as_ref().and(test.file.clone()) })
+            FailureSection { severity, text, capsule: test.property.as_ref().and(test.file.clone()) }
         })
     }
 }

@@ -2,6 +2,7 @@
 //! enough to pass.
 
 use crate::baseline::Baseline;
+use crate::outcome::items::{Item, ItemKind};
 use crate::outcome::test_report::TestReport;
 use crate::sections::headline::Severity;
 use crate::sections::totals::sum_totals;
@@ -14,6 +15,7 @@ use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::internal::exercised::OptionalCheck;
+use whitewater_check::markers::all_markers;
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::Quantifier;
 use whitewater_sim::admin_requests::AdminCounts;
@@ -33,6 +35,12 @@ pub struct Suite {
     /// Whether `--only` left scenarios out.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     filtered: bool,
+    /// The scenarios that the profile's `skip` left out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) skipped: Vec<String>,
+    /// With `--for`: the runs that the budget would have given each scenario, by the name in its file.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) budgeted_runs: BTreeMap<String, u64>,
     /// Whether a kit hosts the Raft, so that the user cannot change what it reports.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_kit: bool,
@@ -64,9 +72,31 @@ impl Suite {
             first_seed,
             not_tested: Vec::new(),
             filtered: false,
+            skipped: Vec::new(),
+            budgeted_runs: BTreeMap::new(),
             is_kit: false,
             baseline: None,
         }
+    }
+
+    pub(super) fn profile(&self) -> &str {
+        &self.profile
+    }
+
+    /// Records that the profile's `skip` leaves out these scenarios.
+    pub fn skip(&mut self, names: Vec<String>) {
+        if !names.is_empty() {
+            self.add_coverage_gap(
+                names.join(", "),
+                format!("remove from `skip` in [profile.{}]", self.profile),
+            );
+        }
+        self.skipped = names;
+    }
+
+    /// Records the runs that the budget pays for, in a scenario that runs for a time instead.
+    pub fn set_budgeted_runs(&mut self, scenario: &str, runs: u64) {
+        self.budgeted_runs.insert(scenario.to_owned(), runs);
     }
 
     pub(super) fn budget(&self) -> u64 {
@@ -135,16 +165,25 @@ impl SuiteExt for Suite {
 }
 
 impl TestReport {
-    /// Marks this report as the result of `whitewater test`. In a suite, the step budget limits the
-    /// number of seeds, so a `sometimes` expectation that no seed meets is reported as "not reached"
-    /// instead of failing the command.
+    /// Marks this report as the result of `whitewater test`. The step budget limits the seeds of a built-in scenario, so
+    /// a `sometimes` of it that no seed meets is reported as "not reached" instead of failing the command.
     pub fn set_suite(&mut self, suite: Suite) {
         self.suite = Some(suite);
-        for Summary { expectations, bounds, .. } in &mut self.record.summaries {
+        let scenarios = self.record.subjects.iter().zip(&mut self.record.summaries);
+        for (_, Summary { expectations, bounds, .. }) in
+            scenarios.filter(|(subject, _)| !subject.requires_expectations())
+        {
             for ((expectation_index, _), counts) in expectations {
                 counts.over_seeds &= bounds.contains_key(expectation_index);
             }
         }
+    }
+
+    pub(super) fn skipped_scenario_items(&self) -> impl Iterator<Item = Item> {
+        self.suite.iter().flat_map(|suite| {
+            let reason = format!("`skip` in [profile.{}] names it", suite.profile);
+            suite.skipped.iter().map(move |name| ItemKind::Scenario.named(name).set_aside(&reason))
+        })
     }
 
     /// Drops the failure explanations that an unsharded suite would not have produced, so that a report
@@ -197,19 +236,17 @@ impl TestReport {
         let Some(suite) = &self.suite else { return Vec::new() };
         let mut lines = vec![("tested", self.describe_totals(suite))];
         lines.extend(self.baseline_coverage_line());
-        let mut add_line = |label, prefix: &str, items: Vec<String>, suffix: &str| {
-            lines.extend(
-                (!items.is_empty()).then(|| (label, format!("{prefix}{}{suffix}", items.join(", ")))),
-            );
+        let mut add_line = |prefix: &str, items: Vec<String>| {
+            lines.extend((!items.is_empty()).then(|| ("tested", format!("{prefix}{}", items.join(", ")))));
         };
-        add_line("tested", "", self.checked_features(), "");
+        add_line("", self.checked_features());
         let mut option_ranges = Suite::options(self.executed_scenarios().map(|(subject, _)| subject));
         self.unchecked_features()
             .filter_map(|feature| feature.enabling_option)
             .for_each(|name| _ = option_ranges.remove(name));
-        add_line("tested", "options drawn from ", describe_option_ranges(option_ranges).collect(), "");
+        add_line("options drawn from ", describe_option_ranges(option_ranges).collect());
         if self.is_whole_suite() {
-            add_line("not reached", "", self.unreached_coverage_targets(), "");
+            lines.extend(self.unreached_coverage_targets().into_iter().map(|line| ("not reached", line)));
             lines.extend(self.unexercised_check_notes().into_iter().map(|line| ("not tested", line)));
         }
         lines.extend(suite.not_tested.iter().map(CoverageGap::line));
@@ -249,14 +286,16 @@ impl TestReport {
     /// markers), a completed leadership transfer or membership change, and `sometimes` conditions.
     fn unreached_coverage_targets(&self) -> Vec<String> {
         let coverage_marker_counts = sum_totals(&self.record.summaries).markers;
-        let unreached_coverage_markers =
-            coverage_marker_counts.named_counts().filter(|(_, count)| *count == 0);
-        let mut targets: Vec<String> = unreached_coverage_markers.map(|(name, _)| name.to_owned()).collect();
         let mut admin_request_counts = AdminCounts::default();
         self.executed_scenarios().for_each(|(_, summary)| admin_request_counts.merge(&summary.orders));
-        if admin_request_counts.changes.asked == 0 {
+        let mut targets = Vec::new();
+        for ((name, description), (_, count)) in all_markers().zip(coverage_marker_counts.named_counts()) {
             // Without a membership change, no log has a configuration to remove.
-            targets.retain(|name| name != "configuration_truncated");
+            let is_possible = name != "configuration_truncated" || admin_request_counts.changes.asked > 0;
+            if count == 0 && is_possible {
+                let (first, rest) = description.trim_end_matches('.').split_at(1);
+                targets.push(format!("a run in which {}{rest} ({name})", first.to_lowercase()));
+            }
         }
         for (label, counts) in [
             ("leadership transfer", admin_request_counts.transfers),
@@ -264,7 +303,9 @@ impl TestReport {
         ] {
             targets.extend((counts.asked > 0 && counts.done == 0).then(|| format!("a completed {label}")));
         }
-        for (subject, summary) in self.executed_scenarios() {
+        for (subject, summary) in
+            self.executed_scenarios().filter(|(subject, _)| !subject.requires_expectations())
+        {
             let unmet_expectations = summary.expectations.iter().filter(|(_, counts)| counts.met == 0);
             let unmet_expectations =
                 unmet_expectations.map(|((_, expectation), _)| expectation).filter(|expectation| {

@@ -1,5 +1,6 @@
 //! The text output of a campaign.
 
+use crate::outcome::items::ItemVerdict;
 use crate::outcome::record::Record;
 use crate::outcome::test_report::conclusion::TestReportExt;
 use crate::outcome::test_report::{Regressions, Status, TestReport};
@@ -10,11 +11,12 @@ use crate::sections::failure::TraceMode;
 use crate::sections::failure_groups::{
     self, RetriedFailure, RetryResult, determinism_summary, failing_seeds, failure_sections, saved_failures,
 };
-use crate::sections::headline::{FailureSection, Severity, join_by_severity};
+use crate::sections::headline::{FailureSection, Severity, detail_line, join_by_severity, replay_line};
 use crate::sections::scenario::{Verbosity, scenario_result};
 use crate::sections::scenario_line::Columns;
 use crate::sections::totals::{sum_totals, totals_of_scenarios};
-use crate::text::styled::StyledText;
+use crate::text::format::{pluralize, printable};
+use crate::text::styled::{Style, StyledText};
 use std::slice;
 use whitewater_campaign::internal::recovery_crashes;
 
@@ -27,19 +29,14 @@ impl TestReport {
         let not_reproduced = retried_failures.iter().filter(|failure| failure.fate != RetryResult::Fails);
         let not_reproduced = Vec::from_iter(not_reproduced.cloned());
         let mut output = saved_failures(self.record.command_prefix(), &not_reproduced, &self.evidence);
-        if let Some(regressions) = self
-            .regressions
-            .as_ref()
-            .filter(|regressions| verbose || regressions.only && verbosity != Verbosity::Quiet)
-        {
-            output.append(regressions.passed_lines(verbose));
+        if let Some(regressions) = self.regressions.as_ref().filter(|_| verbose) {
+            output.append(regressions.passed_lines());
         }
         let columns = Columns::of(subjects);
         let is_quiet = verbosity == Verbosity::Quiet;
         // A suite has dozens of scenarios, so print no line for those that pass. The coverage summary at
         // the end accounts for them.
-        let verbosity = if self.suite.is_some() && !verbose { Verbosity::Quiet } else { verbosity };
-        for (subject, summary) in &results {
+        for (subject, summary) in results.iter().filter(|_| verbose || self.suite.is_none()) {
             output.append(scenario_result(subject, summary, columns, TraceMode::Nothing, verbosity));
             if verbose {
                 output.append(failing_seeds(summary));
@@ -53,16 +50,72 @@ impl TestReport {
             output.append(self.omitted_probe_lines());
         }
         let sections = self.failure_sections(verbose);
-        if self.status() == Status::Passed && !is_quiet {
-            output.append(activity_lines(summaries, recovery_crashes(&self.causes)));
+        // Only `test` has regressions, if only an empty list of them.
+        if self.regressions.is_some() && !verbose && sections.is_empty() {
+            output.append(self.brief_coverage_lines());
+        } else {
+            if self.status() == Status::Passed && !is_quiet {
+                output.append(activity_lines(summaries, recovery_crashes(&self.causes)));
+            }
+            // What is untested does not matter until the failure is fixed.
+            if verbose || sections.is_empty() {
+                output.append(self.coverage_lines());
+            }
+            // The failure must stay on the screen, so the notes precede it.
+            output.append(self.note_lines());
         }
-        // What is untested does not matter until the failure is fixed.
-        if verbose || sections.is_empty() {
-            output.append(self.coverage_lines());
-        }
-        // The failure must stay on the screen, so the notes precede it.
-        output.append(self.note_lines()).append(join_by_severity(sections));
+        output.append(self.undecided_sections(verbose)).append(join_by_severity(sections));
         output.append(self.suggested_known_failures(verbose)).append(self.result_line());
+        output
+    }
+
+    /// Says what each part has tested, and counts what else `-v` would print.
+    fn brief_coverage_lines(&self) -> StyledText {
+        let mut output = StyledText::new();
+        let mut tested = Vec::new();
+        // A part's first line has its totals.
+        tested
+            .extend(self.parts().into_iter().filter_map(|part| part.coverage_lines(self).into_iter().next()));
+        tested.extend(self.baseline_coverage_line());
+        for (label, line) in &tested {
+            output.add(Style::Notice, format!("{label}: ")).plain(line).end_line();
+        }
+        let lines = self.coverage_summary_lines();
+        let set_aside = self.items().iter().filter(|item| item.verdict == ItemVerdict::SetAside).count();
+        let gaps = lines.iter().filter(|(label, _)| label.starts_with("not ")).count();
+        let warnings = lines.iter().filter(|(label, _)| *label == "warning").count() + self.warnings().len();
+        let counts = [
+            (set_aside, format!("{} set aside", pluralize(set_aside as u64, "item"))),
+            (gaps, format!("{} in the coverage", pluralize(gaps as u64, "gap"))),
+            (warnings, pluralize(warnings as u64, "warning")),
+            (self.notes().len() - lines.len(), pluralize((self.notes().len() - lines.len()) as u64, "note")),
+        ];
+        let counts = Vec::from_iter(counts.into_iter().filter(|(count, _)| *count > 0).map(|(_, text)| text));
+        if !counts.is_empty() {
+            output.add(Style::Notice, "-v lists: ").plain(counts.join(", ")).end_line();
+        }
+        output
+    }
+
+    /// Says of each undecided item why it is so, and what settles it.
+    pub(super) fn undecided_sections(&self, verbose: bool) -> StyledText {
+        const MAX_SHOWN_ITEMS: usize = 4;
+        let mut output = StyledText::new();
+        let items = self.undecided_items();
+        let shown = if verbose { items.len() } else { items.len().min(MAX_SHOWN_ITEMS) };
+        for problem in items[..shown].iter().flat_map(|item| &item.problems) {
+            output.add(Style::Bad, "UNDECIDED ").add(Style::Strong, printable(&problem.title)).end_line();
+            for line in &problem.details {
+                output.append(detail_line(printable(line)));
+            }
+            if let Some(command) = &problem.replay_command {
+                output.append(replay_line(command));
+            }
+        }
+        if shown < items.len() {
+            let others = pluralize((items.len() - shown) as u64, "more item");
+            output.add(Style::Bad, "UNDECIDED ").plain(format!("{others}, which -v lists")).end_line();
+        }
         output
     }
 

@@ -151,7 +151,7 @@ fn select_failures_to_save(campaign_record: &Record) -> Vec<&FailureGroup> {
         let scenario = campaign_record
             .results()
             .into_iter()
-            .find(|(scenario_info, _)| scenario_info.file == group.scenario);
+            .find(|(scenario_info, _)| scenario_info.id() == group.scenario);
         scenario.map_or(u64::MAX, |(_, summary)| summary.totals.steps / group.runs.max(1))
     };
     let mut groups: Vec<&FailureGroup> = campaign_record.groups.iter().collect();
@@ -173,8 +173,8 @@ fn select_failures_to_save(campaign_record: &Record) -> Vec<&FailureGroup> {
 
 /// Returns the plan for one scenario and seed of the campaign, without expectations and
 /// measurements.
-fn campaign_plan(campaign_record: &Record, file: &str, seed: u64) -> Option<Plan> {
-    let scenario_info = campaign_record.subjects.iter().find(|scenario_info| scenario_info.file == file)?;
+fn campaign_plan(campaign_record: &Record, id: &str, seed: u64) -> Option<Plan> {
+    let scenario_info = campaign_record.subjects.iter().find(|scenario_info| scenario_info.id() == id)?;
     let mut plan = Plan { expect: Vec::new(), measures: Vec::new(), ..scenario_info.scenario.plan(seed) };
     scenario_info.asked.overrides.apply(&mut plan);
     Some(plan)
