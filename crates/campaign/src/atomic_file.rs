@@ -11,6 +11,9 @@ use tempfile::{Builder, NamedTempFile};
 
 const TEMP_SUFFIX: &str = ".part";
 
+/// The number of random characters in the name of a temporary file.
+const RANDOM_LEN: usize = 6;
+
 /// The max length of a chain of symbolic links to follow.
 const MAX_SYMLINKS: usize = 40;
 
@@ -119,12 +122,19 @@ fn remove_stale_temp_files(folder: &Path) {
     let Ok(dir_entries) = fs::read_dir(folder) else { return };
     for path in dir_entries.flatten().map(|dir_entry| dir_entry.path()) {
         let name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-        let writer_pid =
-            name.strip_suffix(TEMP_SUFFIX).and_then(|name| name.rsplit('.').next()?.parse().ok());
+        let writer_pid = temp_file_writer(&name);
         if writer_pid.is_some_and(|writer_pid| !is_process_alive(writer_pid)) {
             _ = fs::remove_file(path);
         }
     }
+}
+
+/// The process that has created a file, if the name is `.NAME.RANDOM.PID.part`. Other programs use that suffix too.
+fn temp_file_writer(name: &str) -> Option<u32> {
+    let (rest, pid) = name.strip_prefix('.')?.strip_suffix(TEMP_SUFFIX)?.rsplit_once('.')?;
+    let (_, random) = rest.rsplit_once('.')?;
+    let is_random = random.len() == RANDOM_LEN && random.chars().all(|c| c.is_ascii_alphanumeric());
+    pid.parse().ok().filter(|_| is_random)
 }
 
 /// Returns true if a process with this ID exists, or if that cannot be determined.
@@ -158,6 +168,7 @@ fn create_temp_file(file: &Path) -> io::Result<NamedTempFile> {
     // Use `make_in`, because `tempfile_in` would make the file readable only by its owner.
     Builder::new()
         .prefix(&format!(".{}.", name.to_string_lossy()))
+        .rand_bytes(RANDOM_LEN)
         .suffix(&format!(".{}{TEMP_SUFFIX}", std::process::id()))
         .make_in(folder, |path| File::create_new(path))
 }
@@ -209,8 +220,7 @@ mod tests {
         }
     }
 
-    /// Checks that no other module renames files. `report_folder.rs` is allowed because it only renames
-    /// whole folders, whose files were written atomically.
+    /// Checks that no other module renames files.
     #[test]
     fn file_renames_occur_only_in_the_atomic_write_modules() {
         let crates_dir = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
@@ -223,13 +233,13 @@ mod tests {
             rename_patterns.iter().any(|pattern| fs::read_to_string(file).unwrap().contains(pattern))
         });
         files.sort();
-        // The sandbox renames only scratch folders, which are not results.
+        // The other two rename only whole folders: a scratch folder, and a copy that the user has changed.
         assert_eq!(
             files,
             [
                 "campaign/src/atomic_file.rs",
-                "cli/src/output/report_folder.rs",
-                "components/src/machine/target/sandbox.rs"
+                "components/src/machine/target/sandbox.rs",
+                "components/src/store/target/example.rs"
             ]
             .map(|file| crates_dir.join(file))
         );

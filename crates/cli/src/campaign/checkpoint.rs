@@ -5,6 +5,7 @@ use crate::atomic_file::write;
 use crate::campaign::retry::saved_failures::RetriedCapsule;
 use crate::files::read_generated_file;
 use crate::output::capsule_store::file_name;
+use crate::output::ownership::require_own;
 use crate::output::report_folder::ReportFolder;
 use std::io::{self, ErrorKind};
 use whitewater_campaign::group::FailureGroup;
@@ -17,6 +18,7 @@ use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 
 /// Writes the checkpoint. The results and the cancelled runs must together cover a prefix of the seeds.
 pub(crate) fn save(folder: &ReportFolder, partial_report: &TestReport) -> io::Result<()> {
+    require_own(&folder.checkpoint_file())?;
     write(&folder.checkpoint_file(), partial_report.document(partial_report.status().exit_code(), None))
 }
 

@@ -4,6 +4,7 @@
 //! the process dies. A process that ends normally removes its files.
 
 use crate::atomic_file::is_process_alive;
+use crate::output::ownership::ForeignFile;
 use std::fs::{self, File};
 use std::io::{self, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
@@ -43,6 +44,10 @@ impl SeedJournal {
         fs::create_dir_all(folder)?;
         let create_file = |thread| {
             let path = folder.join(format!("{}-{thread}", std::process::id()));
+            // In a container, every campaign may have the same process ID.
+            if fs::read(&path).is_ok_and(|bytes| !bytes.is_empty() && !is_journal(&bytes)) {
+                return Err(ForeignFile::error(&path));
+            }
             let mut file = File::create(&path)?;
             file.write_all(&[b' '; PREALLOCATED_BYTES])?;
             Ok((path, Mutex::new(file)))
@@ -74,8 +79,11 @@ pub(crate) fn take_aborted_runs(folder: &Path) -> Vec<AbortedRun> {
     paths.sort();
     let read_record = |path: &PathBuf| {
         let name = path.file_name().filter(|_| path.is_file())?.to_str()?;
-        let pid = name.split_once('-')?.0.parse().ok()?;
-        let bytes = (!is_process_alive(pid)).then(|| fs::read(path).ok())??;
+        let (pid, _) = name.split_once('-').filter(|(_, thread)| thread.parse::<usize>().is_ok())?;
+        let bytes = (!is_process_alive(pid.parse().ok()?)).then(|| fs::read(path).ok())??;
+        if !is_journal(&bytes) {
+            return None;
+        }
         _ = fs::remove_file(path);
         // Leftover bytes of an older, longer record can start in the middle of a UTF-8 character.
         let text = String::from_utf8_lossy(&bytes);
@@ -86,6 +94,14 @@ pub(crate) fn take_aborted_runs(folder: &Path) -> Vec<AbortedRun> {
         Some(AbortedRun { scenario: scenario.to_owned(), seed: seed.parse().ok()?, rerun_command })
     };
     paths.iter().filter_map(read_record).collect()
+}
+
+/// A user's own journal, with names such as `2027-01`, has neither this padding nor this terminator after a seed.
+fn is_journal(bytes: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(bytes);
+    let starts_with_seed = text.split_once(' ').is_some_and(|(seed, _)| seed.parse::<u64>().is_ok());
+    let is_record = starts_with_seed && (text.contains(RECORD_TERMINATOR) || text.ends_with("  "));
+    bytes.len() >= PREALLOCATED_BYTES && (is_record || text.trim_matches(' ').is_empty())
 }
 
 #[cfg(test)]

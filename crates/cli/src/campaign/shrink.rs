@@ -124,7 +124,7 @@ pub(crate) struct ShrinkableCapsule<'a> {
     pub(crate) reproduces: bool,
     pub(crate) is_unmet_expectation: bool,
     /// The run that first found the failure. `Some` only if the file has already been shrunk.
-    shrunk_from: Option<ShrunkFrom>,
+    pub(crate) shrunk_from: Option<ShrunkFrom>,
     schema_path: Option<String>,
 }
 

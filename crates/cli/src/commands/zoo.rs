@@ -13,6 +13,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::load::{LoadRequest, load};
 use crate::input::systems::unknown_bug_help;
+use crate::output::ownership::require_own;
 use crate::output::progress::RunProgress;
 use crate::output::{Output, print_and_silence, write_error};
 use std::path::{Path, PathBuf};
@@ -45,6 +46,7 @@ pub(crate) fn bug_zoo(
     let mut output = Output::open(args.results.output.as_deref(), global_args.color)?;
     if let Some(dir) = args.report_dir.as_deref()
         && let Err(error) = prepare_folder(dir)
+            .and_then(|()| ["zoo.md", "zoo.json"].iter().try_for_each(|name| require_own(&dir.join(name))))
     {
         return Err(write_error(&dir.display().to_string(), &error));
     }

@@ -221,6 +221,15 @@ fn has_scenario_extension(path: &Path) -> bool {
 /// a regular file, because opening a pipe may block forever, and file names with line breaks, which
 /// could imitate this program's messages.
 pub(crate) fn read(path: &Path) -> Result<String, Box<FileError>> {
+    read_unless(path, is_too_large, "the file is larger than 1 MiB, the limit for a scenario")
+}
+
+/// Like [`read`], for a file that a recording can make as large as it needs: a baseline or a project file.
+pub(crate) fn read_committed_file(path: &Path) -> Result<String, Box<FileError>> {
+    read_unless(path, |_| false, "the file is larger than 256 MiB")
+}
+
+fn read_unless(path: &Path, is_too_large: fn(&str) -> bool, limit: &str) -> Result<String, Box<FileError>> {
     let io_error = |error: io::Error| Box::new(unreadable_error(path, &error));
     let file_error = |message: &str| Err(Box::new(FileError::for_file(path, message)));
     if path.to_string_lossy().contains(['\n', '\r']) {
@@ -236,9 +245,21 @@ pub(crate) fn read(path: &Path) -> Result<String, Box<FileError>> {
         file.take(MAX_REPORT_BYTES).read_to_end(&mut bytes).map_err(io_error)?;
     }
     if metadata.len() > MAX_REPORT_BYTES || is_too_large(&String::from_utf8_lossy(&bytes)) {
-        return file_error("the file is larger than 1 MiB, the limit for a scenario or a project file");
+        return file_error(limit);
     }
-    decode(&bytes).map_err(|error| Box::new(FileError::at(path, error.place, error.message)))
+    let text = decode(&bytes).map_err(|error| Box::new(FileError::at(path, error.place, error.message)))?;
+    conflict_error(path, &text).map_or(Ok(text), |error| Err(Box::new(error)))
+}
+
+/// Finds the markers that a merge has left in a file. A parser would report them as some error of syntax.
+pub(crate) fn conflict_error(path: &Path, text: &str) -> Option<FileError> {
+    let is_marker = |line: &str| {
+        let first_word = line.split(' ').next().unwrap_or_default();
+        ["<<<<<<<", ">>>>>>>", "|||||||"].contains(&first_word)
+    };
+    let line = text.lines().position(is_marker)? + 1;
+    let error = FileError::at(path, (line, 1), "the file has an unresolved merge conflict");
+    Some(error.with_help("keep one side of each conflict, and remove the markers"))
 }
 
 /// Reads a client history from a file, or from standard input for `-`.

@@ -2,14 +2,14 @@
 
 use crate::error::CliError;
 use crate::files::error::FileError;
-use crate::files::read;
+use crate::files::read_committed_file;
 use crate::output::write_error;
 use crate::project::Project;
 use std::path::PathBuf;
 use whitewater_campaign::atomic_file;
 use whitewater_report::internal::{Baseline, BaselineError, BaselineFile};
 
-const BASELINE_FILE_NAME: &str = "whitewater-baseline.json";
+pub(crate) const BASELINE_FILE_NAME: &str = "whitewater-baseline.json";
 
 /// Where the baseline of one system is kept. The project's other tests, and other project files in its folder, share the file.
 #[derive(Clone, Debug)]
@@ -49,9 +49,8 @@ impl BaselineSlot {
         if !self.has_file() {
             return Ok(BaselineFile::default());
         }
-        let text = read(&self.file).map_err(|error| CliError::diagnostics([error]))?;
-        let parsed = BaselineFile::parse(text.trim_start_matches('\u{feff}'));
-        parsed.map_err(|error| CliError::diagnostics([self.describe(&error)]))
+        let text = read_committed_file(&self.file).map_err(|error| CliError::diagnostics([error]))?;
+        BaselineFile::parse(&text).map_err(|error| CliError::diagnostics([self.describe(&error)]))
     }
 
     fn describe(&self, error: &BaselineError) -> FileError {

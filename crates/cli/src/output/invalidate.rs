@@ -4,6 +4,7 @@ use crate::atomic_file::write;
 use crate::files::read_generated_file;
 use crate::output::campaign::report_environment;
 use crate::output::eprint;
+use crate::output::ownership::is_foreign;
 use crate::output::replaced::{Predecessor, warn_of_replaced};
 use crate::output::report_folder::{RESULT_FILES, ReportFolder};
 use std::fs::{self, File};
@@ -33,7 +34,11 @@ pub(crate) fn invalidate_previous_results(report_dir: &Path, output: Option<&Pat
         ReportFolder::open(report_dir)?.write_report(report, &env, Predecessor::Earlier).map(warn_of_replaced)
     };
     if !matches!(mark(&report_dir.join("latest/summary.json"), &rewrite_folder), Some(Ok(()))) {
-        RESULT_FILES.iter().for_each(|name| remove_stale_result(&report_dir.join("latest").join(name)));
+        for file in RESULT_FILES.map(|name| report_dir.join("latest").join(name)) {
+            if !is_foreign(&file) {
+                remove_stale_result(&file);
+            }
+        }
     }
     if let Some(file) = output
         && let Some(Err(_)) =
@@ -46,8 +51,9 @@ pub(crate) fn invalidate_previous_results(report_dir: &Path, output: Option<&Pat
 /// Deletes a stale result file that cannot be overwritten. Deleting works even on a full disk.
 pub(super) fn remove_stale_result(file: &Path) {
     // In a read-only folder the file cannot be deleted, but it may still be possible to truncate it.
-    if file.is_file()
-        && let Err(error) = fs::remove_file(file).or_else(|_| File::create(file).map(drop))
+    if let Ok(target) = file.canonicalize()
+        && target.is_file()
+        && let Err(error) = fs::remove_file(&target).or_else(|_| File::create(&target).map(drop))
     {
         eprint(format_args!(
             "warning: {} is from an earlier command, and cannot be removed: {error}",

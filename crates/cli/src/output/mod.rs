@@ -8,6 +8,7 @@ pub(crate) mod capsule_store;
 pub(crate) mod destination;
 pub(crate) mod github;
 pub(crate) mod invalidate;
+pub(crate) mod ownership;
 pub(crate) mod progress;
 pub(crate) mod replaced;
 pub(crate) mod report_folder;
@@ -18,6 +19,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::{is_input_file, is_stdio};
 use crate::output::destination::OutputDestination;
+use crate::output::ownership::{ForeignFile, refuse_to_overwrite};
 use anstream::stream::RawStream;
 use anstream::{AutoStream, ColorChoice};
 use anstyle::AnsiColor;
@@ -46,9 +48,10 @@ impl Output {
     ///
     /// # Errors
     ///
-    /// Returns an error if the file cannot be written.
+    /// Returns an error if the file cannot be written, or must not be replaced.
     pub(crate) fn open(file: Option<&Path>, color: ColorMode) -> Result<Self, CliError> {
         let file = file.filter(|file| !is_stdio(file));
+        file.map_or(Ok(()), refuse_to_overwrite)?;
         let name = file.map_or("standard output".to_owned(), |file| file.display().to_string());
         let destination = OutputDestination::open(file).map_err(|error| write_error(&name, &error))?;
         let use_color = match color {
@@ -180,6 +183,9 @@ pub(crate) fn refuse_to_overwrite_input(file: Option<&Path>, inputs: &[PathBuf])
 pub(crate) fn write_error(name: &str, error: &io::Error) -> CliError {
     if error.kind() == ErrorKind::BrokenPipe {
         return CliError::silent(Exit::Held);
+    }
+    if error.get_ref().is_some_and(|cause| cause.is::<ForeignFile>()) {
+        return CliError::usage(error).with_help("move it, or name another folder with --report-dir");
     }
     CliError::new(Exit::Output, format!("cannot write {name}: {error}"))
 }

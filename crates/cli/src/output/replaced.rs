@@ -1,10 +1,8 @@
 //! Keeps a report with a failure when another campaign takes its place in the report folder.
 
-use crate::files::read_generated_file;
 use crate::output::eprint;
 use std::path::{Path, PathBuf};
 use whitewater_report::internal::{TestReportExt, supersedes};
-use whitewater_report::restore::restore_report;
 use whitewater_report::test_report::TestReport;
 
 /// The subfolder of the report folder that holds such reports.
@@ -19,17 +17,10 @@ pub(crate) enum Predecessor {
     Own,
 }
 
-/// If the report in `folder` has a failure that `new_report` does not supersede, returns the name to keep it under.
-pub(super) fn name_to_keep(
-    folder: &Path,
-    new_report: &TestReport,
-    predecessor: Predecessor,
-) -> Option<String> {
-    let text = read_generated_file(&folder.join("summary.json")).ok()?;
-    let old_report = restore_report(&text, "whitewater", str::to_owned).ok()?;
-    let is_superseded = predecessor == Predecessor::Earlier && supersedes(new_report, &old_report);
-    let has_failure = old_report.worst_failure().is_some();
-    (has_failure && !is_superseded).then(|| format!("{:08x}", crc32fast::hash(text.as_bytes())))
+/// Returns true if `old_report` has a failure that `new_report` does not supersede.
+pub(super) fn must_keep(old_report: &TestReport, new_report: &TestReport, predecessor: Predecessor) -> bool {
+    let is_superseded = predecessor == Predecessor::Earlier && supersedes(new_report, old_report);
+    old_report.worst_failure().is_some() && !is_superseded
 }
 
 /// Returns true for a file of a kept report. A search of `root` for shards must not take it for one.

@@ -4,19 +4,26 @@
 //! |---|---|
 //! | failures/ | the capsules (saved failing runs) of all campaigns, one for each group of failures |
 //! | reproduced/ | new recordings of failing regression tests, and of saved failures that now run differently |
-//! | latest/ | the report of the last campaign, with copies of its capsules; replaced as a whole |
+//! | latest/ | the report of the last campaign, with copies of its capsules |
 //! | replaced/ | reports with a failure, whose place in latest/ another campaign has taken |
 //! | crashed/ | the folders on which a log store failed, as their capsules contain them |
 //! | journal/ | the seed that each thread is running |
 //! | progress | the checkpoint of the last campaign, if it ran long enough or `--resume` was given |
+//!
+//! The user may keep files of their own anywhere in it, so no folder is ever removed or renamed.
 
-use crate::atomic_file::{prepare_folder, write};
-use crate::output::replaced::{Predecessor, REPLACED_DIR, name_to_keep};
+use crate::atomic_file::{lock_for_update, prepare_folder, write};
+use crate::files::read_generated_file;
+use crate::output::ownership::{ForeignFile, is_foreign, require_own};
+use crate::output::replaced::{Predecessor, REPLACED_DIR, must_keep};
+use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
 use whitewater_report::failure_groups::RetryResult;
 use whitewater_report::internal::ComponentReportExt;
+use whitewater_report::restore::restore_report;
 use whitewater_report::run_json::Env;
 use whitewater_report::test_report::TestReport;
 use whitewater_report::{junit, markdown};
@@ -40,6 +47,20 @@ impl ReportFolder {
         let folder = Self { root: root.to_owned() };
         prepare_folder(&folder.failures_dir())?;
         Ok(folder)
+    }
+
+    /// Checks, before a campaign starts, that nothing of the user's has a name that it will need.
+    ///
+    /// # Errors
+    ///
+    /// Returns a [`ForeignFile`] error.
+    pub(crate) fn check_names(root: &Path) -> io::Result<()> {
+        let folders = ["failures", "reproduced", "journal", "latest", "latest/failures", REPLACED_DIR];
+        if let Some(file) = folders.map(|name| root.join(name)).iter().find(|path| path.is_file()) {
+            return Err(ForeignFile::error(file));
+        }
+        require_own(&root.join("progress"))?;
+        RESULT_FILES.iter().try_for_each(|name| require_own(&root.join("latest").join(name)))
     }
 
     /// Returns the subfolder for capsules (saved failing runs).
@@ -83,78 +104,81 @@ impl ReportFolder {
     ///
     /// # Errors
     ///
-    /// Returns an error if the report cannot be written. The previous report is then left in place.
+    /// Returns an error if the report cannot be written.
     pub(crate) fn write_report(
         &self,
         report: &TestReport,
         env: &Env,
         predecessor: Predecessor,
     ) -> io::Result<Vec<PathBuf>> {
-        let file_contents: [String; RESULT_FILES.len()] = [
+        let texts: [String; RESULT_FILES.len()] = [
             report.document(report.status().exit_code(), None),
             env.to_json(),
             markdown::report_within(report, markdown::MAX_SUMMARY_BYTES),
             junit::report(report),
         ];
-        let saved_paths = report
-            .record
-            .earlier
-            .iter()
-            .filter(|retried_failure| retried_failure.fate == RetryResult::Fails)
-            .map(|retried_failure| &retried_failure.path);
-        let new_capsules = report.record.groups.iter().filter_map(|group| group.capsule.as_ref());
-        let component_failures = report.components().iter().flat_map(|results| &results.failures);
-        let new_capsules =
-            new_capsules.chain(component_failures.filter_map(|failure| failure.capsule.as_ref()));
-        let regressions = report.regressions.iter().flat_map(|regressions| &regressions.results);
-        let saved_paths = saved_paths.chain(regressions.filter_map(|regression| regression.file.as_ref()));
-        // Skip missing files: reports written by older versions of Whitewater have no copies of saved
-        // failures.
-        let capsule_paths =
-            saved_paths.map(Path::new).filter(|file| file.exists()).chain(new_capsules.map(Path::new));
-        fs::create_dir_all(&self.root)?;
-        let staging_dir = tempfile::TempDir::with_prefix_in(".latest.", &self.root)?;
-        let (new_dir, old_dir) = (staging_dir.path().join("new"), staging_dir.path().join("old"));
-        fs::create_dir_all(new_dir.join("failures"))?;
-        for (name, text) in RESULT_FILES.iter().zip(file_contents) {
-            write(&new_dir.join(name), text)?;
+        let latest_dir = self.root.join("latest");
+        let summary_file = latest_dir.join("summary.json");
+        fs::create_dir_all(latest_dir.join("failures"))?;
+        // Another campaign must neither mix its files with these, nor write a failure that this one has not seen.
+        let _lock = lock_for_update(&summary_file)?;
+        let capsules = read_capsules(report)?;
+        let old_text = read_generated_file(&summary_file).unwrap_or_default();
+        let copy_path = |name: &str| latest_dir.join("failures").join(name).display().to_string();
+        let old_report = restore_report(&old_text, "whitewater", copy_path).ok();
+        let old_capsules = old_report.iter().flat_map(capsule_paths).filter(|file| !is_foreign(file));
+        let old_capsules = Vec::from_iter(old_capsules);
+        let mut kept_reports = Vec::new();
+        if let Some(old_report) = old_report.as_ref().filter(|old| must_keep(old, report, predecessor)) {
+            let checksum = crc32fast::hash(old_text.as_bytes());
+            let folder = self.root.join(REPLACED_DIR).join(format!("{checksum:08x}"));
+            let old_results = RESULT_FILES.map(|name| fs::read(latest_dir.join(name)).unwrap_or_default());
+            write_files(&folder, old_results, &read_capsules(old_report)?)?;
+            kept_reports.push(folder);
         }
-        for capsule in capsule_paths {
-            let name = capsule.file_name().unwrap_or_default();
-            write(&new_dir.join("failures").join(name), fs::read(capsule)?)?;
-        }
-        let (latest_dir, mut kept_reports) = (self.root.join("latest"), Vec::new());
-        loop {
-            // The old report is read only after it was moved away, where no other campaign can replace it.
-            match fs::rename(&latest_dir, &old_dir) {
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                result => result?,
-            }
-            if let Some(name) = name_to_keep(&old_dir, report, predecessor) {
-                let result = self.keep_report(&old_dir, &name);
-                kept_reports.push(result.inspect_err(|_| _ = fs::rename(&old_dir, &latest_dir))?);
-            }
-            match fs::rename(&new_dir, &latest_dir) {
-                // Another campaign has put its report there between the two renames.
-                Err(error) if is_occupied(&error) => _ = fs::remove_dir_all(&old_dir),
-                result => return result.map(|()| kept_reports),
+        write_files(&latest_dir, texts.map(String::into_bytes), &capsules)?;
+        for file in old_capsules {
+            if file.file_name().is_some_and(|name| !capsules.contains_key(name)) {
+                // No report refers to it any more, so it does no harm if it stays.
+                _ = fs::remove_file(file);
             }
         }
-    }
-
-    fn keep_report(&self, report_dir: &Path, name: &str) -> io::Result<PathBuf> {
-        let folder = self.root.join(REPLACED_DIR).join(name);
-        fs::create_dir_all(self.root.join(REPLACED_DIR))?;
-        match fs::rename(report_dir, &folder) {
-            // The name is a checksum, so the same report is there already.
-            Err(error) if is_occupied(&error) => Ok(folder),
-            result => result.map(|()| folder),
-        }
+        Ok(kept_reports)
     }
 }
 
-fn is_occupied(rename_error: &io::Error) -> bool {
-    matches!(rename_error.kind(), io::ErrorKind::DirectoryNotEmpty | io::ErrorKind::AlreadyExists)
+/// The files of the failing runs that a report refers to. Reports of older releases have no copies of some.
+fn capsule_paths(report: &TestReport) -> impl Iterator<Item = &Path> {
+    let earlier = report.record.earlier.iter().filter(|failure| failure.fate == RetryResult::Fails);
+    let regressions = report.regressions.iter().flat_map(|regressions| &regressions.results);
+    let component_failures = report.components().iter().flat_map(|results| &results.failures);
+    earlier
+        .map(|failure| &failure.path)
+        .chain(regressions.filter_map(|regression| regression.file.as_ref()))
+        .chain(report.record.groups.iter().filter_map(|group| group.capsule.as_ref()))
+        .chain(component_failures.filter_map(|failure| failure.capsule.as_ref()))
+        .map(Path::new)
+        .filter(|file| file.is_file())
+}
+
+fn read_capsules(report: &TestReport) -> io::Result<BTreeMap<OsString, Vec<u8>>> {
+    let read = |file: &Path| Ok((file.file_name().unwrap_or_default().to_owned(), fs::read(file)?));
+    capsule_paths(report).map(read).collect()
+}
+
+/// Writes the files of one report, unless one of the user's is in the way.
+fn write_files(
+    folder: &Path,
+    results: [Vec<u8>; RESULT_FILES.len()],
+    capsules: &BTreeMap<OsString, Vec<u8>>,
+) -> io::Result<()> {
+    // `summary.json` comes last, so that whoever reads it finds everything that it refers to.
+    let results = RESULT_FILES.iter().zip(&results).rev().map(|(name, bytes)| (folder.join(name), bytes));
+    let capsules = capsules.iter().map(|(name, bytes)| (folder.join("failures").join(name), bytes));
+    let files = Vec::from_iter(capsules.chain(results));
+    files.iter().try_for_each(|(file, _)| require_own(file))?;
+    fs::create_dir_all(folder.join("failures"))?;
+    files.iter().try_for_each(|(file, bytes)| write(file, bytes))
 }
 
 /// Returns the folder that holds a campaign's report: `folder` or its subfolder `latest`.
@@ -162,8 +186,12 @@ pub(crate) fn find_report(folder: &Path) -> Option<PathBuf> {
     [folder.to_owned(), folder.join("latest")].into_iter().find(|dir| dir.join("summary.json").is_file())
 }
 
-fn write_and_return_path(file: &Path, text: &str) -> io::Result<String> {
-    write(file, text)?;
+/// Writes a failing run. If the user has a file of that name, the run gets a number, so that both are kept.
+pub(crate) fn write_and_return_path(file: &Path, text: &str) -> io::Result<String> {
+    let numbered_files = (2_u64..).map(|number| file.with_extension(format!("{number}.json")));
+    let mut files = [file.to_owned()].into_iter().chain(numbered_files);
+    let file = files.find(|file| !is_foreign(file)).expect("some name is free");
+    write(&file, text)?;
     Ok(file.display().to_string())
 }
 

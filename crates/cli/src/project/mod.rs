@@ -10,7 +10,7 @@ pub(crate) mod scaffold;
 mod validate;
 
 use crate::files::error::FileError;
-use crate::files::read;
+use crate::files::read_committed_file;
 use crate::project::options::AllowedValues;
 use crate::timeouts::Timeouts;
 use std::collections::BTreeMap;
@@ -77,7 +77,7 @@ impl Project {
     ///
     /// Returns every error in the file, ordered by position.
     pub(crate) fn read(file: &Path, test_name: Option<&str>) -> Result<Self, Vec<FileError>> {
-        let text = read(file).map_err(|error| vec![*error])?;
+        let text = read_committed_file(file).map_err(|error| vec![*error])?;
         parse::parse_project(file, text.trim_start_matches('\u{feff}'), test_name).map_err(|errors| {
             errors.iter().map(|error| FileError::from_diagnostic(&error.file, error)).collect()
         })

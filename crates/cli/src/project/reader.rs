@@ -34,8 +34,12 @@ impl<'a> TomlReader<'a> {
             self.record_error(fence, "this is a Markdown code fence", Some(help));
             return None;
         }
-        let mut error =
-            Diagnostic::at(self.file, self.text, error.span().unwrap_or(0..0), error.message(), None);
+        let span = error.span().unwrap_or(0..0);
+        let message = match (error.message(), self.text.get(span.clone())) {
+            ("duplicate key", Some(key)) => format!("duplicate key `{key}`"),
+            (message, _) => message.to_owned(),
+        };
+        let mut error = Diagnostic::at(self.file, self.text, span, &message, None);
         error.help = syntax_help(&error.source_line).map(str::to_owned);
         self.errors.push(error);
         None

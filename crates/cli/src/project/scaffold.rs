@@ -1,5 +1,6 @@
 //! Writes the project file and the `.gitignore` of a new project.
 
+use crate::atomic_file;
 use crate::project::FILE_NAME;
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -38,6 +39,16 @@ pub(crate) fn write_project_files(
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
     file.write_all(gitignore_addition(&bytes, ignore_patterns).as_bytes())
+}
+
+/// Gives a folder of Whitewater's a `.gitignore`, unless it has one, which the user may have edited.
+///
+/// # Errors
+///
+/// Returns an error if the file cannot be written.
+pub(crate) fn create_gitignore(folder: &Path, text: &str) -> io::Result<()> {
+    let file = folder.join(".gitignore");
+    if file.symlink_metadata().is_ok() { Ok(()) } else { atomic_file::write(&file, text) }
 }
 
 /// The lines to append to a `.gitignore`, so that it has `ignore_patterns` and the reports folder.

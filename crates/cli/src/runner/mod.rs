@@ -6,6 +6,7 @@ mod go;
 use crate::args::{GlobalArgs, TestCommand, TestedPart};
 use crate::error::CliError;
 use crate::output::write_error;
+use crate::project::scaffold::create_gitignore;
 use std::path::{Component, Path, PathBuf};
 use std::{env, fs};
 use whitewater_components::internal::kinds;
@@ -119,7 +120,7 @@ fn python() -> String {
 /// Creates [`WORK_DIR`] in a folder, and returns its path.
 pub(crate) fn create_work_dir(folder: &Path) -> Result<PathBuf, CliError> {
     let work_dir = folder.join(WORK_DIR);
-    let result = fs::create_dir_all(&work_dir).and_then(|()| fs::write(work_dir.join(".gitignore"), "*\n"));
+    let result = fs::create_dir_all(&work_dir).and_then(|()| create_gitignore(&work_dir, "*\n"));
     result.map_err(|error| write_error(&work_dir.display().to_string(), &error))?;
     Ok(work_dir)
 }

@@ -10,8 +10,9 @@ use crate::files::error::FileError;
 use crate::files::find_single_scenario;
 use crate::input::overrides::custom_default_system;
 use crate::input::systems::select_system;
-use crate::output::eprint;
 use crate::output::invalidate::invalidate_previous_results;
+use crate::output::report_folder::ReportFolder;
+use crate::output::{eprint, write_error};
 use crate::project::clients::{FileState, find_copied_clients};
 use crate::project::discover::{
     MAX_DIR_ENTRIES_TO_SCAN, discover_project_file, find_project_in_subfolder, runner_of,
@@ -81,6 +82,11 @@ fn open_project(invocation: &mut Invocation, stop_flag: &AtomicBool) -> Result<(
     // passing report behind.
     invalidate_report(command, project.is_ok(), &invocation.program_name);
     let project = project.map_err(CliError::diagnostics)?;
+    if !matches!(command, CliCommand::Explore(_))
+        && let Some(folder) = command.report_dir()
+    {
+        ReportFolder::check_names(folder).map_err(|error| write_error(&folder.to_string_lossy(), &error))?;
+    }
     // This precedes the build, which an outdated client can break.
     if matches!(command, CliCommand::Check(check_args) if check_args.scenarios.is_empty()) {
         warn_of_outdated_clients(project.as_ref(), &invocation.program_name);

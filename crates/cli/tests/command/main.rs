@@ -23,6 +23,9 @@ mod explore;
 mod export_formats;
 #[cfg(test)]
 mod faults;
+#[cfg(test)]
+#[cfg(unix)]
+mod foreign_files;
 mod init;
 mod linearizability;
 #[cfg(test)]
@@ -40,6 +43,8 @@ mod overview;
 mod partitions;
 mod program;
 mod project;
+#[cfg(test)]
+mod recorded_files;
 #[cfg(test)]
 mod refresh;
 mod replay;

@@ -1,5 +1,6 @@
 //! Reads and writes `whitewater-baseline.json`. It has one line for each statistic, so a diff shows which have changed.
 
+use crate::baseline::unique_keys::UniqueKeys;
 use crate::baseline::{Baseline, MAX_TIME_SCALE};
 use crate::encoding::tagged::json_document;
 use serde::de::Error;
@@ -17,6 +18,9 @@ pub struct BaselineFile {
     version: u32,
     /// By the name of the system, or of the runner's test.
     pub systems: BTreeMap<String, Baseline>,
+    /// The name of the project file with which each of `systems` was recorded, as far as that is known.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub projects: BTreeMap<String, String>,
 }
 
 #[derive(Deserialize)]
@@ -37,7 +41,12 @@ pub enum BaselineError {
 
 impl Default for BaselineFile {
     fn default() -> Self {
-        Self { format: FORMAT_NAME.to_owned(), version: FORMAT_VERSION, systems: BTreeMap::new() }
+        Self {
+            format: FORMAT_NAME.to_owned(),
+            version: FORMAT_VERSION,
+            systems: BTreeMap::new(),
+            projects: BTreeMap::new(),
+        }
     }
 }
 
@@ -58,6 +67,7 @@ impl BaselineFile {
         if header.version != FORMAT_VERSION {
             return Err(BaselineError::OtherVersion(header.version));
         }
+        serde_json::from_str::<UniqueKeys>(text).map_err(BaselineError::Damaged)?;
         serde_json::from_str(text).map_err(BaselineError::Damaged)
     }
 

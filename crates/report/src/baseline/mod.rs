@@ -10,6 +10,7 @@
 pub(crate) mod comparison;
 pub(crate) mod file;
 pub(crate) mod rule;
+mod unique_keys;
 
 use crate::encoding::checksum::checksum;
 use crate::sections::measures::format_short;

@@ -7,15 +7,18 @@ mod protocol;
 
 use crate::args::choices::OutputFormat;
 use crate::args::{CheckArgs, GlobalArgs};
+use crate::campaign::retry::regressions::folder::unreadable_regressions;
 use crate::commands::check::protocol::ProgramCheck;
 use crate::component::start_components;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::error::FileError;
+use crate::input::baseline::BaselineSlot;
 use crate::input::load::{LoadRequest, LoadResult, LoadedScenario, ScenarioReader, no_scenarios_message};
 use crate::input::overrides::ScenarioOverrides;
 use crate::input::systems::support_errors;
 use crate::output::{Output, eprint, escape_ci_commands, print_error, refuse_to_overwrite_input};
+use crate::project::Project;
 use crate::{getting_started_help, missing_scenario_error};
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::batch::Overrides;
@@ -45,6 +48,7 @@ pub(crate) fn check(
     if external_system.is_some() && args.results.format != OutputFormat::Human {
         return Err(CliError::usage("`check --program` supports only `--format human`"));
     }
+    project.map_or(Ok(()), |project| check_recorded_files(project, global_args))?;
     let overrides = ScenarioOverrides::from_args(&args.changes, systems)?;
     let paths = project.map_or(&args.scenarios, |project| &project.scenario_paths);
     let file = args.results.output.as_deref();
@@ -98,6 +102,13 @@ pub(crate) fn check(
     };
     write_results(&mut output, &files, exit, args.results.format, global_args.quiet);
     output.finish_with_exit(exit)
+}
+
+/// Reads the baseline and the regressions, which a merge can damage like any other committed file.
+fn check_recorded_files(project: &Project, global_args: &GlobalArgs) -> Result<(), CliError> {
+    BaselineSlot::new(project, "").read()?;
+    let errors = unreadable_regressions(global_args);
+    if errors.is_empty() { Ok(()) } else { Err(CliError::diagnostics(errors)) }
 }
 
 fn write_results(

@@ -3,8 +3,10 @@
 use crate::args::choices::{OutputFormat, ShrinkFormat, TraceDetail};
 use crate::args::{CliCommand, GlobalArgs, ReplayArgs, RunSelector};
 use crate::atomic_file::{prepare_folder, write};
+use crate::commands::shrink::prepare_output;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::output::report_folder::write_and_return_path;
 use crate::output::{eprint, write_error};
 use crate::runner::WORK_DIR;
 use std::path::{Path, PathBuf};
@@ -91,15 +93,19 @@ impl<'a> RunRequest<'a> {
         global_args: &GlobalArgs,
     ) -> Result<String, CliError> {
         let path = self.shrink_to.flatten().or(is_capsule.then_some(&self.selector.file)).map(Path::to_owned);
-        let (is_default, default_folder) =
-            (path.is_none(), Self::default_report_dir(global_args).join("shrunk"));
-        let path = path.unwrap_or_else(|| default_folder.join(capsule.file_name()));
-        let folder_result = if is_default { prepare_folder(&default_folder) } else { Ok(()) };
-        folder_result
-            .and_then(|()| write(&path, &capsule.text))
-            .map_err(|error| write_error(&path.display().to_string(), &error))?;
-        eprint(format_args!("wrote {}", path.display()));
-        Ok(path.display().to_string())
+        let default_folder = Self::default_report_dir(global_args).join("shrunk");
+        let result = if let Some(path) = &path {
+            prepare_output(&self.selector.file, path, true, global_args)?;
+            write(path, &capsule.text).map(|()| path.display().to_string())
+        } else {
+            prepare_folder(&default_folder).and_then(|()| {
+                write_and_return_path(&default_folder.join(capsule.file_name()), &capsule.text)
+            })
+        };
+        let file = result
+            .map_err(|error| write_error(&path.unwrap_or(default_folder).display().to_string(), &error))?;
+        eprint(format_args!("wrote {file}"));
+        Ok(file)
     }
 }
 

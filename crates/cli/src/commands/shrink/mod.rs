@@ -3,6 +3,8 @@
 
 mod input;
 
+pub(crate) use input::prepare_output;
+
 use crate::args::choices::ShrinkFormat;
 use crate::args::{GlobalArgs, ShrinkArgs};
 use crate::campaign::shrink::ShrinkableCapsule;
@@ -48,6 +50,7 @@ pub(crate) fn shrink(
             ),
         ));
     }
+    prepare_output(Path::new(&input_file), &output_path, capsule.shrunk_from.is_none(), global_args)?;
     if output_path != Path::new(&input_file) {
         input::save_unshrunk_capsule(&output_path, &capsule.text)?;
     }

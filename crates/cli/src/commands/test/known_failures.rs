@@ -3,7 +3,7 @@
 use crate::args::GlobalArgs;
 use crate::commands::test::rare_causes::CauseSearch;
 use crate::error::CliError;
-use crate::files::read;
+use crate::files::read_committed_file;
 use crate::output::progress::ProgressKind;
 use crate::output::{eprint, write_error};
 use crate::project::Project;
@@ -58,7 +58,7 @@ pub(super) fn record_known_failures(
     }
     let lock = atomic_file::lock_for_update(&project.file).map_err(|error| write_error(&file, &error))?;
     // Read the project file again: it may have been edited while the suite ran, which can take hours.
-    let text = read(&project.file).map_err(|error| CliError::diagnostics([error]))?;
+    let text = read_committed_file(&project.file).map_err(|error| CliError::diagnostics([error]))?;
     let (text, change_messages) =
         update_known_failure_tables(&text, global_args.test_name.as_deref(), &causes, |cause, runs| {
             report.frequency_of(cause, runs)

@@ -14,10 +14,15 @@ pub(super) struct Transcript {
 }
 
 impl Transcript {
-    /// Replaces the content of `folder`, which is an absolute path.
+    /// Replaces the earlier transcript in `folder`, which is an absolute path.
     pub(super) fn create(folder: &Path) -> io::Result<Self> {
-        remove_folder(folder)?;
         fs::create_dir_all(folder)?;
+        for entry in fs::read_dir(folder)? {
+            let name = entry?.file_name();
+            if name == "data" || name.to_string_lossy().starts_with("files-at-call-") {
+                remove_folder(&folder.join(name))?;
+            }
+        }
         Ok(Self { folder: folder.to_owned(), lines: Vec::new(), node: 0 })
     }
 

@@ -4,6 +4,7 @@ use crate::kind::capsule::ComponentCapsule;
 use crate::kind::results::{ComponentExplanation, ComponentFailure};
 use crate::store::STORE;
 use crate::store::target::host::StoreHost;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::{fs, io};
 use whitewater_check::exemptions::Cause;
@@ -106,10 +107,34 @@ pub(super) fn unpack(capsule: &ComponentCapsule, report_dir: &Path) -> Result<Op
 }
 
 fn write_crashed_folder(crashed: &CrashedFolder, folder: &Path) -> io::Result<()> {
-    // The user may have opened the earlier copy, which repairs or damages it.
-    if folder.exists() {
-        fs::remove_dir_all(folder)?;
+    let parent = folder.parent().expect("it is below the report folder");
+    fs::create_dir_all(parent)?;
+    let scratch_dir = tempfile::TempDir::with_prefix_in(".new.", parent)?;
+    let copy = scratch_dir.path().join("copy");
+    fs::create_dir(&copy)?;
+    crashed.image().write_to(&copy)?;
+    if has_same_content(folder, &copy) {
+        return Ok(());
     }
-    fs::create_dir_all(folder)?;
-    crashed.image().write_to(folder)
+    // The user has opened the earlier copy, which repairs or damages it, or has added files of their own.
+    if folder.symlink_metadata().is_ok() {
+        let mut backups = (1_u64..).map(|number| folder.with_added_extension(format!("{number}.orig")));
+        fs::rename(
+            folder,
+            backups.find(|path| path.symlink_metadata().is_err()).expect("some name is free"),
+        )?;
+    }
+    fs::rename(copy, folder)
+}
+
+fn has_same_content(a: &Path, b: &Path) -> bool {
+    let names = |folder: &Path| {
+        Some(BTreeSet::from_iter(fs::read_dir(folder).ok()?.flatten().map(|entry| entry.file_name())))
+    };
+    match (names(a), names(b)) {
+        (None, None) => fs::read(a).is_ok_and(|bytes| fs::read(b).is_ok_and(|other| other == bytes)),
+        (own, other) => {
+            own == other && own.iter().flatten().all(|name| has_same_content(&a.join(name), &b.join(name)))
+        }
+    }
 }

@@ -5,7 +5,7 @@
 
 use crate::args::GlobalArgs;
 use crate::component::read_if_capsule;
-use crate::files::{find_scenarios, read};
+use crate::files::{conflict_error, find_scenarios, read};
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -44,8 +44,22 @@ pub(super) fn owning_test(name: &str) -> Option<&str> {
 }
 
 /// Returns the path of the file that holds the unshrunk original of a saved failing run.
-pub(super) fn unshrunk_run_path(capsule_path: &Path) -> PathBuf {
+pub(crate) fn unshrunk_run_path(capsule_path: &Path) -> PathBuf {
     capsule_path.with_extension("original.json")
+}
+
+/// Returns true if `file` is in this command's folder of regressions, or in one that has the default name.
+pub(crate) fn is_regression(file: &Path, global_args: &GlobalArgs) -> bool {
+    let Ok(file) = file.canonicalize() else { return false };
+    regressions_dir(global_args).canonicalize().is_ok_and(|folder| file.starts_with(folder))
+        || file.ancestors().any(|folder| folder.ends_with(DEFAULT_REGRESSIONS_DIR))
+}
+
+/// An error message for each regression that cannot be read.
+pub(crate) fn unreadable_regressions(global_args: &GlobalArgs) -> Vec<String> {
+    let reasons =
+        load_regressions(regressions_dir(global_args)).into_iter().filter_map(|test| test.content.err());
+    reasons.map(|reason| format!("error: {}", reason.trim_start_matches("error: "))).collect()
 }
 
 /// Loads all regression tests in `folder` and its subfolders, sorted by name. A file or folder
@@ -67,6 +81,9 @@ pub(super) fn load_regressions(folder: &Path) -> Vec<StoredRegression> {
     let original_files: BTreeSet<PathBuf> = files.iter().map(|file| unshrunk_run_path(file)).collect();
     let parse_test = |file: &Path| {
         if let Some(text) = read_if_capsule(file) {
+            if let Some(error) = conflict_error(file, &text) {
+                return Err(error.to_string());
+            }
             let capsule =
                 ComponentCapsule::parse(&text).map_err(|reason| format!("{}: {reason}", file.display()));
             return capsule.map(RegressionContent::Component);

@@ -6,7 +6,7 @@
 //! | run each test on the current system | `run` |
 //! | choose new failures and write their files | `saving` |
 
-mod folder;
+pub(crate) mod folder;
 mod run;
 mod saving;
 
