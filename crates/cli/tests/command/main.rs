@@ -47,6 +47,8 @@ mod project;
 mod recorded_files;
 #[cfg(test)]
 mod refresh;
+#[cfg(test)]
+mod released_files;
 mod replay;
 mod samples;
 mod scenario_discovery;
