@@ -33,42 +33,27 @@ function copied(command) {
   return [element("code", command), " ", ...(navigator.clipboard ? [button] : [])];
 }
 
-// How far the smallest run of a kind was shrunk, and why it fails.
-function explained({ shrunk, why }) {
+// How far the smallest run of a kind was shrunk, and why it fails. The caption says which seed that run has.
+function explained({ shrunk, why = [] }, caption) {
   const found = [];
   if (shrunk) {
     const { from, to, needs } = shrunk;
     found.push(element("div", `shrunk from ${grouped(from.steps)} to ${counted(to.steps, "step")}, from ${grouped(from.faults)} to ${counted(to.faults, "fault")}` +
       (needs.length ? `; required faults: ${needs.join("; ")}` : ""), { class: "dim" }));
   }
-  if (why && why.length) {
+  if (why.length) {
     const line = ({ step, text, section, broken }) => element("li", [`step ${grouped(step)}: ${text} `, section && element("b", (broken ? "breaks " : "") + section)],
       { class: broken ? "broken" : undefined });
-    found.push(element("details", [element("summary", shrunk ? "explanation (steps of the shrunk run)" : "explanation"), element("ol", why.map(line))]));
+    found.push(element("details", [element("summary", caption), element("ol", why.map(line))]));
   }
   return found;
 }
 
 const counted = (number, noun) => `${grouped(number)} ${noun}${number === 1 ? "" : "s"}`;
 
-// The result in a line.
-function showWhole({ asked = {}, scenarios, kinds, total, earlier = [], hung = [], exit, result }, components) {
-  const componentScenarios = components.flatMap((component) => component.scenarios);
-  const componentSum = (name) => componentScenarios.reduce((all, scenario) => all + scenario[name], 0);
-  const kindCount = kinds.length + components.flatMap(({ failures }) => failures).length;
-  const sum = (name) => scenarios.reduce((all, { runs }) => all + runs[name], 0);
-  const bad = [["failed", sum("violated") + sum("unmet") + componentSum("failed")], ["nondeterministic", sum("nondeterministic")]].filter(([, count]) => count);
-  const still = earlier.filter(({ fate }) => fate === "fails").length;
-  if (still) bad.push(["saved failures reproduced", still]);
-  if (result?.regressions?.failed) bad.push(["regressions failed", result.regressions.failed]);
-  if (hung.length) bad.push(["hung", hung.length]);
-  const words = bad.map(([name, count]) => `${grouped(count)} ${name}`).join(", ");
-  const whom = asked.bug ? ` (bug: ${asked.bug})` : "";
-  const line = element("p", [element("strong", bad.length ? `✗ ${words}` : exit ? `✗ did not pass (exit ${exit})` : "✓ no failures"),
-    ` in ${counted(total.runs + componentSum("runs"), "run")} of ${counted(scenarios.length + componentScenarios.length, "scenario")}${whom}; ${counted(kindCount, "kind")} of failure`]);
-  const warnings = (result?.warnings ?? []).map((text) => `warning: ${text}`);
-  const conclusion = result ? [result.text, ...warnings, ...result.notes].map((text) => element("p", text)) : [];
-  $("campaign").append(element("div", [line, ...conclusion], { id: "whole", class: bad.length || exit ? "finding" : "finding held" }));
+function showResult({ status, text, warnings = [], notes }) {
+  const remarks = [...warnings.map((warning) => `warning: ${warning}`), ...notes].map((remark) => element("p", remark));
+  $("campaign").append(element("div", [element("p", element("strong", text)), ...remarks], { id: "whole", class: status === "passed" ? "finding held" : "finding" }));
 }
 
 function bar(part, whole) {
@@ -77,58 +62,39 @@ function bar(part, whole) {
   return [made, percent(part, whole)];
 }
 
-const RESULTS = { held: "passed", violated: "failed", unmet: "failed" };
-
-function showScenarios({ scenarios }, components) {
-  const failed = ({ standing }) => Number(RESULTS[standing] === "failed");
-  const rows = [...scenarios].sort((a, b) => failed(b) - failed(a)).map(({ shown, standing, seeds, total, runs }) => [shown, RESULTS[standing] || standing, seeds.list ?? `${seeds.first} to ${seeds.last}`,
-    total.runs, runs.violated + runs.unmet, Math.round(total.steps / Math.max(total.runs, 1)), Math.round(total.commits / Math.max(total.runs, 1)),
-    Math.round(total.faults / Math.max(total.runs, 1))]);
-  const means = scenarios.length ? ["mean steps", "mean commits", "mean faults"] : [];
-  rows.unshift(...components.flatMap((component) => component.scenarios.map(({ shown, standing, runs, failed }) =>
-    [shown, RESULTS[standing] || standing, `from ${component.firstSeed}`, runs, failed, ...means.map(() => "")])));
-  if (rows.length) section("scenarios", "scenarios", table(["scenario", "result", "seeds", "runs", "failed", ...means], rows));
+function showScenarios(rows) {
+  // Only a cluster has the means.
+  const width = Math.max(0, ...rows.map((row) => row.length));
+  const titles = ["scenario", "result", "seeds", "runs", "failed", "mean steps", "mean commits", "mean faults"].slice(0, width);
+  if (rows.length) section("scenarios", "scenarios", table(titles, rows.map((row) => titles.map((_, i) => row[i] ?? ""))));
 }
 
 // The run of a capsule opens as a page of its own. One that this page does not contain gets the command that draws it.
-function runLink(capsule, { runs, viewer, replay }) {
-  if (!runs[capsule]) return element("div", ["to draw it: ", element("code", replay.replace(/ replay (?!.* replay )/, " report ") + capsule)], { class: "dim" });
+function runLink(capsule, { runs, viewer }, command) {
+  if (!runs[capsule]) return command && element("div", ["to draw it: ", element("code", command)], { class: "dim" });
   const page = viewer.split("@@PART@@").flatMap((text, i) => [text, runs[capsule][i] ?? ""]);
   const href = URL.createObjectURL(new Blob(page, { type: "text/html" }));
   return element("div", element("a", "open the run", { href, target: "_blank", class: "run" }));
 }
 
-function showKinds({ kinds, scenarios, regressions, exit }, head) {
-  const { replay: commands, about, labels } = head;
-  // An expectation over all seeds fails without any failing run.
-  const pooled = scenarios.filter(({ standing }) => standing === "unmet").flatMap(({ shown, expectations = [] }) => expectations
-    .filter(({ over_seeds, held }) => over_seeds && !held)
-    .map(({ what, measured }) => element("p", `✗ ${shown}, over all seeds: expected ${what}, measured ${measured}`, { class: "pooled" })));
-  for (const { noun, failures } of head.components) pooled.push(...failures.flatMap(({ heading, property, runs, cause, why, facts, capsule }) => [
-    element("p", `✗ ${noun}: ${heading} (${property}), ${counted(runs, "run")}${cause ? `. Likely cause: ${cause}.` : ""}`),
-    element("pre", [...why, ...facts].join("\n")), element("p", capsule ? copied(commands + capsule) : [])]));
-  pooled.push(...(regressions?.results ?? []).filter(({ status }) => status === "failed" || status === "nondeterministic")
-    .map(({ name, heading, property, evidence }) => element("p", `✗ ${heading ?? labels[property]?.[0] ?? "failure"}, regression ${name}: ${evidence}`)));
-  if (!kinds.length) return section("kinds", "failures", ...(pooled.length ? pooled : [element("p", exit ? "none was recorded; see the result above" : "✓ none")]));
-  const rows = kinds.map((kind) => {
-    const all = scenarios.find(({ file }) => file === kind.scenario);
-    const facts = [...kind.facts.map((fact) => element("div", fact)), ...explained(kind)];
-    const unmet = kind.trail[0] === "expectation";
-    const [heading, label] = unmet ? ["expectation not met", "expectation"] : labels[kind.property] || [kind.property, kind.class];
-    const name = [element("strong", kind.heading ?? heading), element("div", label + (scenarios.length > 1 ? `, ${all ? all.shown : kind.scenario}` : ""), { class: "dim" }), element("div", unmet ? "" : about[kind.property], { class: "dim" })];
-    return [element("td", name), element("td", bar(kind.runs, all ? all.total.runs : 0)), kind.runs, element("td", facts, { class: "fact" }),
-      element("td", `seed ${kind.seed}, step ${grouped(kind.step)}`), element("td", kind.capsule ? [...copied(commands + kind.capsule), runLink(kind.capsule, head)] : "–")];
+function showKinds({ groups, failures }, head) {
+  const others = failures.map(({ text, capsule }) => element("div", [element("pre", text), runLink(capsule, head)]));
+  const rows = groups.map(({ group, heading, label, about, scenario, scenarioRuns, details, caption, replay, draw }) => {
+    const facts = [...details.map((fact) => element("div", fact)), ...explained(group, caption)];
+    const name = [element("strong", heading), element("div", label + (scenario ? `, ${scenario}` : ""), { class: "dim" }), element("div", about, { class: "dim" })];
+    return [element("td", name), element("td", bar(group.runs, scenarioRuns)), group.runs, element("td", facts, { class: "fact" }),
+      element("td", `seed ${group.seed}, step ${grouped(group.step)}`), element("td", replay ? [...copied(replay), runLink(group.capsule, head, draw)] : "–")];
   });
   const words = "Failures are grouped by property and by the chain of events that led to them. A protocol invariant catches a broken rule before it causes damage.";
-  return section("kinds", "failures", ...pooled, element("p", words, { class: "dim" }),
-    table(["failure", "rate", "runs", "example", "found at", "replay"], rows));
+  const kinds = rows.length ? [element("p", words, { class: "dim" }), table(["failure", "rate", "runs", "example", "found at", "replay"], rows)] : [];
+  if (others.length || rows.length) section("kinds", "failures", ...others, ...kinds);
 }
 
 // Which faults the smallest run of a kind has, by the property that it violates.
-function showMatrix({ kinds }, capsules) {
+function showMatrix({ groups }, capsules) {
   const cells = new Map();
   const faults = new Set();
-  for (const { property, capsule } of kinds) {
+  for (const { group: { property, capsule } } of groups) {
     for (const fault of capsules[capsule] || []) {
       faults.add(fault);
       const row = cells.get(property) || new Map();
@@ -159,30 +125,20 @@ function showMarkers({ total }, about) {
 
 const UNITS = { thousandths: (value) => (value / 1000).toFixed(2), ns: (value) => value >= 1e9 ? `${(value / 1e9).toFixed(2)}s` : `${(value / 1e6).toFixed(1)}ms`, per_second: (value) => `${grouped(Math.round(value))}/s`,
   bytes: (value) => `${grouped(Math.round(value))} B`, count: (value) => grouped(Math.round(value)) };
-const COUNTED = { steps: "Events handled by all nodes.", commits: "Client commands committed and applied." };
 
 // What differs from run to run: how far each got, and what was measured. Many scenarios are folded, all but the first.
-function showDistributions({ scenarios }, about) {
-  const shown = scenarios.map((scenario) => [scenario.shown, figuresOf(scenario, about)]).filter(([, figures]) => figures.length);
+function showDistributions({ distributions }) {
+  const shown = distributions.map(([name, figures]) => [name, figures.map(figure)]);
   if (!shown.length) return;
   const parts = shown.map(([name, figures], i) => shown.length === 1 ? element("div", figures, { class: "figures" })
     : element("details", [element("summary", name), element("div", figures, { class: "figures" })], { open: i ? undefined : "" }));
   section("distributions", "distributions", element("p", "Bar height is the number of samples. Durations use a logarithmic scale.", { class: "dim" }), ...parts);
 }
 
-function figuresOf({ per_run: perRun = {}, histograms, measures }, about) {
-  const counted = Object.entries(COUNTED).filter(([name]) => perRun[name] && perRun[name].count)
-    .map(([name, words]) => figure(`${name} per run`, words, perRun[name], perRun[name].buckets, { say: (value) => grouped(Math.round(value)), what: "runs" }));
-  const measured = measures.filter(({ count }) => count > 0).map((measure) => figure(measure.measure.replace(/_/g, " "), about[measure.measure], measure, histograms[measure.measure].buckets,
-    { say: UNITS[measure.unit], what: "samples", factor: measure.unit === "ns" }));
-  return [...counted, ...measured];
-}
-
-function figure(title, about, numbers, buckets, how) {
-  const { count, least, p50, p99, greatest, mean } = numbers;
-  const [few, half, most, all, middle] = [least, p50, p99, greatest, mean].map(how.say);
-  const words = `${grouped(count)} ${how.what}: min ${few}, median ${half}, p99 ${most}, max ${all}, mean ${middle}`;
-  return element("figure", [element("h3", title), chart(numbers, buckets, how, `${title}: ${words}`), element("figcaption", [element("div", about), element("div", words)])]);
+function figure(numbers) {
+  const { title, about, unit, noun, buckets, caption } = numbers;
+  const how = { say: UNITS[unit], what: `${noun}s`, factor: unit === "ns" };
+  return element("figure", [element("h3", title), chart(numbers, buckets, how, `${title}: ${caption[0]}`), element("figcaption", [about, ...caption].map((line) => element("div", line)))]);
 }
 
 const CLASSES = 20;
@@ -222,10 +178,11 @@ function chart(numbers, buckets, { say, what, factor }, words) {
   }
   classes.forEach((count, i) => svg.append(drawn("rect", { x: left + i * width + 0.5, width: Math.max(width - 1, 1), y: foot - room * count / most, height: room * count / most },
     drawn("title", {}, `${say(edges[i])} to ${say(edges[i + 1] - (factor ? 0 : 1))}: ${grouped(Math.round(count))} ${what}`))));
-  const middle = Math.max(0, edges.findLastIndex((edge) => edge <= numbers.p50));
-  const at = left + width * Math.min(middle + (numbers.p50 + (factor ? 0 : 0.5) - edges[middle]) / (edges[middle + 1] - edges[middle]), classes.length);
+  const [median, medianLabel] = numbers.middle;
+  const middle = Math.max(0, edges.findLastIndex((edge) => edge <= median));
+  const at = left + width * Math.min(middle + (median + (factor ? 0 : 0.5) - edges[middle]) / (edges[middle + 1] - edges[middle]), classes.length);
   svg.append(drawn("line", { x1: at, x2: at, y1: 14, y2: foot, class: "median" }));
-  label(`median ${say(numbers.p50)}`, Math.min(Math.max(at, 90), 390), 10, "middle");
+  label(medianLabel, Math.min(Math.max(at, 90), 390), 10, "middle");
   const ends = edges.length - 1;
   for (const [part, anchor] of [[0, "start"], [ends >> 1, "middle"], [ends, "end"]]) {
     if (part || anchor === "start") label(say(edges[part]), left + width * part, 143, anchor);
@@ -252,13 +209,13 @@ function showZoo(zoo) {
 async function open() {
   try {
     const { head } = await unpack($("data").textContent);
-    if (head.summary) {
-      showWhole(head.summary, head.components);
-      showKinds(head.summary, head);
-      showScenarios(head.summary, head.components);
-      showMatrix(head.summary, head.capsules);
-      showDistributions(head.summary, head.about);
-      if (head.summary.scenarios.length) showMarkers(head.summary, head.about);
+    if (head.campaign) {
+      showResult(head.campaign.result);
+      showKinds(head.campaign, head);
+      showScenarios(head.campaign.scenarios);
+      showMatrix(head.campaign, head.capsules);
+      showDistributions(head.campaign);
+      if (head.campaign.total) showMarkers(head.campaign, head.about);
     }
     if (head.zoo) showZoo(head.zoo);
     document.documentElement.dataset.ready = "yes";

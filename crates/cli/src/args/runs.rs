@@ -176,6 +176,8 @@ pub(crate) struct ReportArgs {
     /// Seeds of a comparison: a count, a range or a list [default: 100]
     #[arg(long, value_parser = parse_seeds, conflicts_with = "seed", value_name = "SEEDS", value_hint = ValueHint::Other)]
     pub(crate) seeds: Option<SeedSelection>,
+    #[command(flatten)]
+    pub(crate) threads: ThreadArgs,
     /// The file to write; - is standard output [default: NAME.html, named after the input]
     #[arg(short, long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) output: Option<PathBuf>,

@@ -2,17 +2,16 @@
 
 use crate::campaign::files::CampaignFiles;
 use crate::campaign::part::{Part, PartContext};
-use crate::campaign::retry::origin::default_plan;
 use crate::campaign::shrink::shrink_failure_group;
 use crate::campaign::state::{CampaignState, ClusterEnd};
 use crate::campaign::watchdog::{WatchdogHooks, supervise};
-use crate::files::read_generated_file;
 use crate::input::batches::PreparedScenario;
 use crate::output::campaign::NdjsonStream;
 use crate::output::eprint;
 use crate::output::progress::CampaignProgress;
 use crate::output::report_folder::relative_schema_path;
 use crate::replay::capsule::{advise_on_capsules, explain_capsule};
+use crate::replay::stored_report::capsule_seeds;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Receiver;
@@ -23,7 +22,6 @@ use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::internal::{Advice, Resumption};
 use whitewater_campaign::shard::Shard;
 use whitewater_report::test_report::Suite;
-use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::EarlyEnd;
 use whitewater_systems::SystemEntry;
 
@@ -73,7 +71,7 @@ impl Part for ClusterPart<'_> {
         let has_failed = results.has_failed_run();
         state.cluster_end = Some(ClusterEnd {
             advice: self.advice(&results.groups),
-            capsule_seeds: results.groups.iter().filter_map(capsule_path_and_seed).collect(),
+            capsule_seeds: capsule_seeds(&results.groups),
             hung: hung_workers
                 .iter()
                 .map(|worker| files.save_hung_run(&self.jobs[worker.job], worker))
@@ -160,19 +158,6 @@ fn is_storm(group: &FailureGroup) -> bool {
 /// The user has not written the suite's expectations, so only the steps show why one is not met.
 fn is_of_suite(group: &FailureGroup) -> bool {
     group.scenario.starts_with("suite/")
-}
-
-/// Returns the path of the group's capsule (saved failing run) and the seed that first hit the
-/// failure. Returns `None` if the group has no explanation.
-fn capsule_path_and_seed(group: &FailureGroup) -> Option<(String, u64)> {
-    let path = group.capsule.clone().filter(|_| !group.story.lines.is_empty())?;
-    let capsule = Scenario::parse(&path, &read_generated_file(path.as_ref()).ok()?).ok()?;
-    let seed = capsule
-        .recorded_failure()?
-        .shrunk_from
-        .as_ref()
-        .map_or_else(|| default_plan(&capsule).seed, |original_run| original_run.seed);
-    Some((path, seed))
 }
 
 /// Returns the hung worker whose run comes first in schedule order, where a single-threaded

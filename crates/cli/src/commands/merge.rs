@@ -12,6 +12,7 @@ use crate::output::invalidate::invalidate_previous_results;
 use crate::output::replaced::{Predecessor, is_replaced, warn_of_replaced};
 use crate::output::report_folder::{ReportFolder, relative_schema_path};
 use crate::output::{Output, eprint, print_error, write_error};
+use crate::replay::stored_report::capsule_seeds;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 use whitewater_report::failure_groups::RetryResult;
@@ -52,6 +53,7 @@ pub(crate) fn merge(args: &MergeArgs, global_args: &GlobalArgs, program: &str) -
     let env = report_environment(1, start_time);
     let write_result = ReportFolder::open(report_dir).and_then(|folder| {
         copy_capsules(&mut report.record, &folder);
+        report.capsule_seeds = capsule_seeds(&report.record.groups);
         report.map_component_capsules(|source_path| copy_capsule(source_path, None, &folder));
         for regression in report.regressions.iter_mut().flat_map(|regressions| &mut regressions.results) {
             regression.file =

@@ -1,7 +1,7 @@
 //! `report`: writes an HTML page about a run, a comparison or a campaign.
 
 use crate::args::choices::ColorMode;
-use crate::args::{GlobalArgs, ReportArgs, RunSelector, SingleRunArgs, ThreadArgs};
+use crate::args::{GlobalArgs, ReportArgs, RunSelector, SingleRunArgs};
 use crate::comparison::{ComparedRuns, ComparisonRequest};
 use crate::component::read_if_capsule;
 use crate::error::CliError;
@@ -13,6 +13,7 @@ use crate::input::overrides::ScenarioOverrides;
 use crate::output::report_folder::find_report;
 use crate::output::{Output, refuse_to_overwrite_input};
 use crate::replay::recorded_run::{record_capsule, record_run};
+use crate::replay::stored_report::read_report;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -24,12 +25,9 @@ use std::sync::atomic::AtomicBool;
 use whitewater_campaign::run::RunOptions;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_report::format::printable;
-use whitewater_report::html::campaign::{CampaignFiles, EmbeddedRuns, campaign_page_with_runs};
+use whitewater_report::html::campaign::{CampaignFiles, EmbeddedRuns, StoredReport, campaign_page};
 use whitewater_report::html::run_page;
 use whitewater_report::internal::RunOutput;
-use whitewater_report::internal::TestReportExt;
-use whitewater_report::restore::format_error;
-use whitewater_report::subject::shell_quote;
 use whitewater_scenario::internal::ScenarioExt;
 use whitewater_sim::run::Settings;
 use whitewater_systems::SystemEntry;
@@ -56,20 +54,19 @@ pub(crate) fn report(
         Some(folder) => {
             let files = read_campaign_files(&run_args.which.file, &folder, program)?;
             let mut runs = EmbeddedRuns::default();
-            for name in files.capsules.keys().take(MAX_EMBEDDED_RUNS) {
-                let file = run_args.which.file.join("failures").join(name);
-                let recorded_run =
-                    record_capsule(&folder.join("failures").join(name), &file, program, systems);
-                recorded_run.inspect(|recorded_run| runs.add(name, &recorded_run.view()));
+            for path in files.capsules.keys().take(MAX_EMBEDDED_RUNS) {
+                if let Some(recorded_run) = record_capsule(Path::new(path), program, systems) {
+                    runs.add(path, &recorded_run.view());
+                }
             }
-            (campaign_page_with_runs(&files, &runs), Exit::Held)
+            (campaign_page(&files, &runs), Exit::Held)
         }
         None => match compared_scenario(args, systems)? {
             Some(base) => {
                 refuse_to_overwrite_input(Some(&run_args.output), slice::from_ref(&args.which.file))?;
                 let runs = compare(args, &base, global_args, program, systems, stop_flag)?;
                 runs.print_failures();
-                (runs.comparison().to_html(&runs.report.remarks()), runs.exit())
+                (runs.comparison().to_html(&runs.report), runs.exit())
             }
             None => {
                 let (recorded_run, exit) =
@@ -120,7 +117,7 @@ fn compare(
         settings: Settings::default(),
         twice: false,
         tells_why: true,
-        threads: ThreadArgs::default().count(),
+        threads: args.threads.count(),
     };
     let command_options = changes.command_options(program);
     ComparisonRequest { changes, base, varied: &args.vary, seeds, command_options, options }.run(
@@ -159,39 +156,26 @@ fn find_campaign_report(folder: &Path) -> Option<PathBuf> {
     find_report(folder).or_else(|| folder.join("zoo.json").is_file().then(|| folder.to_owned()))
 }
 
-/// Reads the files of a campaign report from `folder`. The page's replay commands point to
-/// `root/failures`, which all campaigns share.
+/// Reads the files of a campaign report from `folder`, which is `root` or its subfolder `latest`.
 fn read_campaign_files(root: &Path, folder: &Path, program: &str) -> Result<CampaignFiles, CliError> {
-    let failures_dir = folder.join("failures");
-    let mut names: Vec<String> = fs::read_dir(&failures_dir)
-        .into_iter()
-        .flatten()
-        .filter_map(|dir_entry| dir_entry.ok()?.file_name().into_string().ok())
-        .filter(|name| name.ends_with(".json") && read_if_capsule(&failures_dir.join(name)).is_none())
-        .collect();
-    names.sort();
+    let has_summary = folder.join("summary.json").is_file();
+    let summary = has_summary.then(|| read_report(root, folder, program)).transpose()?;
     let mut capsules = BTreeMap::new();
-    for name in names {
-        if let Some(capsule) = read_json(&failures_dir.join(&name))? {
-            capsules.insert(name, capsule);
+    for path in summary.iter().flat_map(StoredReport::capsule_paths) {
+        // A state machine or a log store has no page for one run.
+        if read_if_capsule(Path::new(&path)).is_none()
+            && let Some(capsule) = read_json(Path::new(&path))?
+        {
+            capsules.insert(path, capsule);
         }
     }
     Ok(CampaignFiles {
         name: root.display().to_string(),
-        summary: read_summary(&folder.join("summary.json"))?,
+        summary,
         words: read_generated_file(&folder.join("summary.md")).unwrap_or_default(),
         capsules,
         zoo: read_json(&root.join("zoo.json"))?,
-        replay: format!("{program} replay {}/", shell_quote(&root.join("failures").display().to_string())),
     })
-}
-
-/// Reads `summary.json`, if it exists. Returns an error if this version of Whitewater does not
-/// support the file's format.
-fn read_summary(file: &Path) -> Result<Option<Value>, CliError> {
-    let summary = read_json(file)?;
-    let Some(format_problem) = summary.as_ref().and_then(format_error) else { return Ok(summary) };
-    Err(CliError::usage(format!("{}: {format_problem}", file.display())))
 }
 
 /// Reads a JSON document, if the file exists.

@@ -12,4 +12,5 @@ pub(crate) mod capsule;
 pub(crate) mod node_logs;
 pub(crate) mod recorded_run;
 pub(crate) mod selection;
+pub(crate) mod stored_report;
 mod variant;

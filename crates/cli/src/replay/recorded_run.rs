@@ -80,16 +80,14 @@ fn require_single_scenario(mut scenarios: Vec<LoadedScenario>) -> Result<LoadedS
     }
 }
 
-/// Replays and records a saved failing run for a campaign's HTML page, where its path is shown as
-/// `display_path`. Returns `None` if the system is unavailable, or if the run is too long or does
-/// not reproduce. The page then shows a replay command instead.
+/// Replays and records a saved failing run for a campaign's HTML page. Returns `None` if the system is unavailable, or
+/// if the run is too long or does not reproduce. The page then shows a replay command instead.
 pub(crate) fn record_capsule(
     capsule_path: &Path,
-    display_path: &Path,
     program: &str,
     systems: &[SystemEntry],
 ) -> Option<RecordedRun> {
-    let file = display_path.display().to_string();
+    let file = capsule_path.display().to_string();
     let scenario = Scenario::parse(&file, &read_generated_file(capsule_path).ok()?).ok()?;
     let failure = scenario.recorded_failure().filter(|failure| failure.step <= MAX_EMBEDDED_RUN_STEPS)?;
     let Seeds::Fixed(seed) = scenario.seeds() else { return None };

@@ -1,18 +1,15 @@
 //! Lets `why`, `replay` and `report` take the worst failure of a campaign in place of a capsule.
 
-use crate::args::{CliCommand, GlobalArgs, RunSelector};
+use crate::args::{CliCommand, GlobalArgs};
 use crate::component::read_if_capsule;
 use crate::error::CliError;
-use crate::files::read_generated_file;
 use crate::output::eprint;
 use crate::output::report_folder::find_report;
-use std::fs;
+use crate::replay::stored_report::read_report;
 use std::path::{Path, PathBuf};
 use whitewater_components::internal::kinds;
 use whitewater_report::format::printable;
 use whitewater_report::internal::{FailureSection, TestReportExt};
-use whitewater_report::restore::restore_report;
-use whitewater_report::test_report::TestReport;
 
 /// If the command's input is a campaign's folder, replaces it with the capsule of the failure that the campaign
 /// printed last. `is_default` says that the user gave no input, so that it is the default report folder.
@@ -44,7 +41,7 @@ pub(super) fn select_worst_failure(
         ))
         .with_help(format!("run `{program} test`, or name a capsule, a scenario or another report folder")));
     };
-    let report = read_report(selector, &report_dir, program)?;
+    let report = read_report(&selector.file, &report_dir, program)?.report;
     let failure = report.worst_failure();
     match failure.as_ref().and_then(FailureSection::capsule).map(PathBuf::from) {
         // A state machine or a log store has no page for one run, but the campaign's page explains its failure.
@@ -86,30 +83,6 @@ fn require_same_programs(failure: &FailureSection, global_args: &GlobalArgs) -> 
         }
         None => Ok(()),
     }
-}
-
-fn read_report(selector: &RunSelector, report_dir: &Path, program: &str) -> Result<TestReport, CliError> {
-    let file = report_dir.join("summary.json");
-    let capsule_path = |name: &str| locate_capsule(&selector.file, report_dir, name).display().to_string();
-    let report = read_generated_file(&file)
-        .map_err(|error| error.to_string())
-        .and_then(|text| restore_report(&text, program, capsule_path));
-    let unreadable = |reason| {
-        CliError::usage(format!("{}: {reason}", file.display()))
-            .with_help(format!("run `{program} test` again, or name a capsule"))
-    };
-    report.map_err(unreadable)
-}
-
-/// Prefers the path that the campaign printed to the copy in its report.
-fn locate_capsule(root: &Path, report_dir: &Path, name: &str) -> PathBuf {
-    let copy = report_dir.join("failures").join(name);
-    // Both folders can have a file of this name, from different campaigns.
-    let originals = ["reproduced", "failures"].map(|folder| root.join(folder).join(name));
-    let content = fs::read(&copy).ok();
-    let is_original =
-        |file: &PathBuf| file.is_file() && (content.is_none() || fs::read(file).ok() == content);
-    originals.into_iter().find(is_original).unwrap_or(copy)
 }
 
 fn no_capsule_error(root: &Path, failure: Option<&FailureSection>) -> CliError {

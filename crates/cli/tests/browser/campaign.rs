@@ -60,12 +60,14 @@ fn campaign_page_shows_failures_replay_commands_and_statistics() {
         bar_labels.lines().filter_map(|bar| bar.split([':', 'r']).nth(1)?.trim().parse::<u64>().ok()).sum();
     assert!((5..=7).contains(&total_runs), "six runs, but for what is shared out between bars: {bar_labels}");
     let summary = browser.eval_text("return document.getElementById('whole').textContent");
-    assert!(summary.contains(" in 6 runs of 1 scenario (bug: commits-older-term); "), "{summary}");
+    assert!(summary.starts_with("FAILED built-in Raft (bug: commits-older-term): "), "{summary}");
+    assert_eq!(browser.eval_text("return document.title"), "default: 6 runs with bug commits-older-term");
     let heading = browser.eval_text("return document.querySelector('#kinds tbody').textContent");
     assert!(heading.contains(" (committed_by_the_rule, §5.4.2)protocol invariant"), "{heading}");
     let explanation = browser.eval_text("return document.querySelector('#kinds details').textContent");
     assert!(
-        explanation.starts_with("explanation (steps of the shrunk run)step ")
+        explanation.starts_with("Seed ")
+            && explanation.contains("Steps of the shrunk run:step ")
             && explanation.contains("breaks §"),
         "{explanation}"
     );

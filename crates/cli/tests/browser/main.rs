@@ -4,6 +4,7 @@
 
 #![expect(clippy::unwrap_used, reason = "whatever goes wrong here fails a test")]
 
+mod agreement;
 mod campaign;
 mod capsule;
 mod diagram;

@@ -148,3 +148,34 @@ fn what_the_numbers_leave_out_is_named() {
         assert!(!run("").contains(warning));
     }
 }
+
+#[test]
+fn page_has_the_terminals_failures_and_the_worst_run_of_a_failed_variant_fails() {
+    let folder = folder_with(
+        "compare-failed",
+        r#"clients: [{ count: 1, every: "200ms" }], min_runs: 5,
+        expect: [{ measured: { what: "commit_latency", percent: 50, at_most: "1us" } }]"#,
+    );
+    for (options, exit_code) in [
+        ("leader-in-minority --bug votes-twice --vary nodes=5,7 --seeds 10 -j 1", 1),
+        ("a.json --vary nodes=3,5 --seeds 5 -j 2", 3),
+    ] {
+        let (_, terminal, _) = run_in(&folder, &format!("run {options}"));
+        let (code, page, _) = run_in(&folder, &format!("report {options} -o -"));
+        assert_eq!(code, exit_code);
+        let failures = terminal.lines().skip_while(|line| !line.is_empty());
+        let failures = Vec::from_iter(failures.filter(|line| !line.is_empty()));
+        assert!(failures.len() > 4, "{terminal}");
+        for line in failures {
+            assert!(page.contains(&line.replace('\'', "&#39;")), "{line}\n{page}");
+        }
+        for variant in json(&folder, &format!("run {options}"))["comparison"]["variants"].as_array().unwrap()
+        {
+            let command = variant["replay"].as_str().unwrap();
+            assert!(page.contains(command), "{command}");
+            assert_eq!(run_in(&folder, command).0, exit_code, "{command}");
+        }
+        let worst = terminal.lines().find_map(|line| line.strip_prefix("Worst run: ")).expect(&terminal);
+        assert_eq!(run_in(&folder, worst).0, exit_code, "{worst}");
+    }
+}

@@ -141,7 +141,7 @@ fn describe_options(subject: &Subject) -> String {
 }
 
 /// For each statistic, the values of the lowest seeds in ascending order, each with its seed.
-fn values_with_seeds(summary: &Summary) -> BTreeMap<Statistic, Vec<(u64, u64)>> {
+pub(crate) fn values_with_seeds(summary: &Summary) -> BTreeMap<Statistic, Vec<(u64, u64)>> {
     let measurements = Measurements::new(&summary.measures);
     let runs =
         || measurements.details.iter().flat_map(|details| &details.per_seed).take(BASELINE_SEEDS as usize);

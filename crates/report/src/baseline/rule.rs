@@ -13,7 +13,7 @@ const ERROR_RATE: f64 = 1e-4;
 pub const MIN_SEEDS: u64 = 8;
 
 /// The middle one of sorted values, or the upper of the two.
-pub(super) fn median<T: Copy>(sorted: &[T]) -> T {
+pub(crate) fn median<T: Copy>(sorted: &[T]) -> T {
     sorted[sorted.len() / 2]
 }
 

@@ -52,7 +52,7 @@ impl Comparison<'_> {
                 settings: row.variant.subject.asked.settings.clone(),
                 result: status_label(row.status).1,
                 columns: cells.collect(),
-                worst_seed: row.worst_run().map(|run| DecimalString(run.seed)),
+                worst_seed: row.worst_seed().map(DecimalString),
                 replay: row.replay_command(),
             }
         };
@@ -100,7 +100,7 @@ impl Comparison<'_> {
                 ]);
             }
         }
-        fields.push(row.worst_run().map(|run| run.seed.to_string()).unwrap_or_default());
+        fields.push(row.worst_seed().map(|seed| seed.to_string()).unwrap_or_default());
         fields
     }
 }

@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_scenario::internal::{
-    MeasureName, Measurements, Quantity, RunMeasure, RunValue, Statistic, VARIANT_PATH, refusal_by_product,
+    MeasureName, Measurements, Quantity, RunMeasure, Statistic, VARIANT_PATH, refusal_by_product,
 };
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_sim::verdict::Verdict;
@@ -152,17 +152,28 @@ impl Row<'_> {
             && self.variant.summary.totals.runs > 0
     }
 
-    /// The run with the most downtime or, if none has any, with the longest outage.
-    fn worst_run(&self) -> Option<RunValue> {
+    /// The seed of a failed run. Without one, the seed with the most downtime or, if none has any, the longest outage.
+    fn worst_seed(&self) -> Option<u64> {
+        let summary = self.variant.summary;
+        let nondeterministic = summary.difference.as_ref().map(|difference| difference.seed);
+        let failed = summary.violation.as_ref().or(summary.missed.as_ref()).map(|verdict| verdict.seed);
         let worst = |measure| self.measurements.worst_run(Statistic::extreme_of(measure));
-        worst(DOWNTIME)
+        let least_available = worst(DOWNTIME)
             .filter(|run| run.value > 0)
             .or_else(|| worst(LONGEST_OUTAGE))
-            .or_else(|| worst(LEADER_CHANGES))
+            .or_else(|| worst(LEADER_CHANGES));
+        nondeterministic.or(failed).or(least_available.map(|run| run.seed))
     }
 
+    /// Repeats the worst run. For a failed variant, the command fails too.
     fn replay_command(&self) -> Option<String> {
-        self.worst_run().map(|run| self.variant.subject.rerun_command(run.seed, ""))
+        let Variant { subject, summary, .. } = self.variant;
+        if self.status == ScenarioStatus::Unmet && summary.missed.is_none() {
+            // No run fails alone an expectation over all seeds.
+            return Some(subject.rerun_all_command());
+        }
+        let options = if summary.difference.is_some() { "--twice" } else { "" };
+        self.worst_seed().map(|seed| subject.rerun_command(seed, options))
     }
 
     fn value(&self, column: Column) -> Option<f64> {

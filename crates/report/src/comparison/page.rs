@@ -2,6 +2,9 @@
 
 use crate::comparison::{Comparison, Row};
 use crate::html::template::fill_template;
+use crate::outcome::test_report::conclusion::TestReportExt;
+use crate::outcome::test_report::{Status, TestReport};
+use crate::sections::failure::{TraceMode, all_failure_sections};
 use crate::sections::measures::format_short;
 use crate::text::format::{escape_xml, pluralize};
 use std::collections::BTreeSet;
@@ -71,15 +74,18 @@ impl Axis {
 impl Comparison<'_> {
     /// The whole page, as one file.
     #[must_use]
-    pub fn to_html(&self, remarks: &[(&str, String)]) -> String {
+    pub fn to_html(&self, report: &TestReport) -> String {
         let about = escape_xml(self.rows[0].variant.subject.scenario.about());
         let mut body = format!(
-            "<h1>{}</h1>\n<p class=\"dim\">{about}</p>\n{}",
+            "<h1>{}</h1>\n<p class=\"dim\">{about}</p>\n{}{}",
             escape_xml(&self.title()),
+            result_html(report),
             self.table_html()
         );
         body.extend(self.notes().into_iter().map(|(_, note)| format!("<p>{}</p>\n", escape_xml(&note))));
-        body.extend(remarks.iter().map(|(label, text)| format!("<p>{label}: {}</p>\n", escape_xml(text))));
+        body.extend(
+            report.remarks().iter().map(|(label, text)| format!("<p>{label}: {}</p>\n", escape_xml(text))),
+        );
         let measures = BTreeSet::from_iter(self.columns.iter().map(|column| column.measure));
         body += &format!(
             "<main>\n{}</main>\n",
@@ -139,6 +145,19 @@ impl Comparison<'_> {
         });
         Some(format!("{html}<div class=\"ticks\">{}</div></figure>\n", String::from_iter(ticks)))
     }
+}
+
+/// The result line and the failures, as the terminal prints them.
+fn result_html(report: &TestReport) -> String {
+    let class = if report.status() == Status::Passed { "finding held" } else { "finding" };
+    let line = escape_xml(&report.conclusion().text);
+    let mut html = format!("<p id=\"whole\" class=\"{class}\"><strong>{line}</strong></p>\n");
+    let failures = all_failure_sections(&report.record.results(), TraceMode::Story).to_string();
+    if !failures.is_empty() {
+        let lines = Vec::from_iter(failures.trim().lines().map(escape_xml));
+        html += &format!("<pre id=\"failures\">{}</pre>\n", lines.join("\n"));
+    }
+    html
 }
 
 /// A variant's histogram, scaled to its highest bar, and its percentiles as text.

@@ -4,7 +4,7 @@ use crate::ci::markdown::escape_markdown;
 use crate::comparison::{COLUMNS, Cell, Column, Comparison, DOWNTIME, Row, noise};
 use crate::sections::measures::{format_short, measure_warnings, omissions, unmeasured_runs_warning};
 use crate::sections::preset::describe_preset;
-use crate::sections::scenario_line::status_label;
+use crate::sections::scenario_line::{has_failed, status_label};
 use crate::text::format::format_number;
 use crate::text::format::{pad_to_width, pluralize, printable};
 use crate::text::markdown_table::{self, Align};
@@ -278,8 +278,11 @@ impl Comparison<'_> {
         })
     }
 
-    /// The command that repeats the run with the most downtime.
+    /// The command that repeats a failure or, without one, the run with the most downtime.
     pub(super) fn worst_command(&self) -> Option<String> {
+        if let Some(row) = self.rows.iter().find(|row| has_failed(row.variant.subject, row.variant.summary)) {
+            return row.replay_command();
+        }
         let downtime = |row: &&Row<'_>| {
             row.measurements.worst_run(Statistic::extreme_of(DOWNTIME)).map_or(0, |run| run.value)
         };
@@ -327,7 +330,7 @@ fn format_margin(column: Column, margin: f64) -> String {
 }
 
 fn worst_seed(row: &Row<'_>) -> String {
-    row.worst_run().map_or("-".to_owned(), |run| run.seed.to_string())
+    row.worst_seed().map_or("-".to_owned(), |seed| seed.to_string())
 }
 
 /// Escapes markup, and what GitHub would turn into a link, a mention or an emoji.

@@ -226,8 +226,7 @@ fn restore_campaign_record(
 }
 
 /// Returns an error message if the document's format or version is not the one this release writes.
-#[must_use]
-pub fn format_error(document: &Value) -> Option<String> {
+fn format_error(document: &Value) -> Option<String> {
     match FormatHeader::deserialize(document) {
         Err(error) => Some(format!("not a report: {error}")),
         Ok(FormatHeader { format, version })

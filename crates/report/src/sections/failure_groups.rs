@@ -279,13 +279,7 @@ impl RepresentativeGroup<'_> {
 
     fn text_with_explanation(&self, retried_failures: &[RetriedFailure], verbose: bool) -> StyledText {
         let FailureGroup {
-            property,
-            trail: causal_trail,
-            seed,
-            capsule: capsule_path,
-            shrunk: shrink_summary,
-            story: explanation,
-            ..
+            property, trail: causal_trail, shrunk: shrink_summary, story: explanation, ..
         } = self.group;
         let is_violation = !self.group.is_unmet_expectation();
         let title = if is_violation {
@@ -308,37 +302,7 @@ impl RepresentativeGroup<'_> {
                 capacity_heading(&text).and_then(|heading| text[heading.len()..].strip_prefix(": "));
             output.append(detail_line(without_heading.unwrap_or(&text)));
         }
-        // The explanation may describe a different run: if an earlier campaign saved a shorter run with
-        // the same failure, that capsule was kept instead of this group's run.
-        let saved_by_earlier_campaign = retried_failures.iter().any(|failure| {
-            failure.fate == RetryResult::Fails && Some(&failure.path) == capsule_path.as_ref()
-        });
-        let differing_saved_seed = self.capsule_seed.filter(|capsule_seed| capsule_seed != seed);
-        output.append(
-            match shrink_summary.as_ref().map(|summary| (summary.from.steps.into(), summary.to.steps.into()))
-            {
-                None if (saved_by_earlier_campaign || differing_saved_seed.is_some())
-                    && !explanation.lines.is_empty() =>
-                {
-                    let seed_prefix = match (self.capsule_seed, differing_saved_seed) {
-                        (_, Some(saved_seed)) => {
-                            format!("Seed {saved_seed}, saved earlier, fails like seed {seed}. ")
-                        }
-                        (Some(_), None) => format!("Seed {seed}. "),
-                        (None, None) => String::new(),
-                    };
-                    detail_line(format!("{seed_prefix}Steps of the saved capsule:"))
-                }
-                // A stall or an unmet expectation has no step that failed.
-                None if explanation.lines.is_empty() && self.group.property == Property::Progress => {
-                    detail_line(format!("Seed {seed}."))
-                }
-                None if explanation.lines.is_empty() => {
-                    detail_line(format!("Seed {seed}. Failed at step {}.", format_number(self.group.step)))
-                }
-                step_counts => seed_caption(*seed, step_counts, explanation),
-            },
-        );
+        output.append(explanation_caption(self.group, self.capsule_seed, retried_failures));
         output.append(explanation_table(explanation));
         if verbose && is_violation {
             shrink_summary.iter().for_each(|summary| _ = output.append(summary_text(summary, *property)));
@@ -349,6 +313,43 @@ impl RepresentativeGroup<'_> {
         }
         output.append(self.hints_and_replay_command("replay"));
         output
+    }
+}
+
+/// Says which run a group's explanation describes. `capsule_seed` is the seed that first found its capsule's failure.
+pub(crate) fn explanation_caption(
+    group: &FailureGroup,
+    capsule_seed: Option<u64>,
+    retried_failures: &[RetriedFailure],
+) -> StyledText {
+    let FailureGroup { seed, capsule: capsule_path, shrunk: shrink_summary, story: explanation, .. } = group;
+    // The explanation may describe a different run: if an earlier campaign saved a shorter run with
+    // the same failure, that capsule was kept instead of this group's run.
+    let saved_by_earlier_campaign = retried_failures
+        .iter()
+        .any(|failure| failure.fate == RetryResult::Fails && Some(&failure.path) == capsule_path.as_ref());
+    let differing_saved_seed = capsule_seed.filter(|capsule_seed| capsule_seed != seed);
+    match shrink_summary.as_ref().map(|summary| (summary.from.steps.into(), summary.to.steps.into())) {
+        None if (saved_by_earlier_campaign || differing_saved_seed.is_some())
+            && !explanation.lines.is_empty() =>
+        {
+            let seed_prefix = match (capsule_seed, differing_saved_seed) {
+                (_, Some(saved_seed)) => {
+                    format!("Seed {saved_seed}, saved earlier, fails like seed {seed}. ")
+                }
+                (Some(_), None) => format!("Seed {seed}. "),
+                (None, None) => String::new(),
+            };
+            detail_line(format!("{seed_prefix}Steps of the saved capsule:"))
+        }
+        // A stall or an unmet expectation has no step that failed.
+        None if explanation.lines.is_empty() && group.property == Property::Progress => {
+            detail_line(format!("Seed {seed}."))
+        }
+        None if explanation.lines.is_empty() => {
+            detail_line(format!("Seed {seed}. Failed at step {}.", format_number(group.step)))
+        }
+        step_counts => seed_caption(*seed, step_counts, explanation),
     }
 }
 

@@ -46,7 +46,7 @@ pub struct Suite {
     pub(super) is_kit: bool,
     /// Every shard has a copy, so `merge` cannot miss it or use another one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) baseline: Option<Baseline>,
+    pub(crate) baseline: Option<Baseline>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

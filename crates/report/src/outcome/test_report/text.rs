@@ -120,7 +120,7 @@ impl TestReport {
     }
 
     /// Lists all failures. Among those of equal severity, a later one is printed later.
-    pub(super) fn failure_sections(&self, verbose: bool) -> Vec<FailureSection> {
+    pub(crate) fn failure_sections(&self, verbose: bool) -> Vec<FailureSection> {
         let Record { groups, earlier: retried_failures, hung: hung_runs, .. } = &self.record;
         let program = self.record.command_prefix();
         let is_in_failure_group = |failure: &RetriedFailure| {
