@@ -45,6 +45,8 @@ pub(crate) fn run(setup: &RunSetup) -> Result<Value, String> {
         if setup.edits.is_empty() { original_setup } else { reloaded_setup };
     let options = CommandOptions { program: "whitewater".to_owned(), overrides, ..CommandOptions::default() };
     let subject = Subject {
+        variant: None,
+        is_required: false,
         name: scenario_name.clone(),
         file: SCENARIO_FILE_NAME.to_owned(),
         scenario,
