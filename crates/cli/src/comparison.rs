@@ -142,7 +142,7 @@ impl ComparedRuns {
             summary,
             groups,
         });
-        Comparison::new(&self.name, &self.paths, variants)
+        Comparison::new(&self.name, &self.paths, &self.report, variants)
     }
 
     pub(crate) fn exit(&self) -> Exit {

@@ -51,9 +51,21 @@ function explained({ shrunk, why = [] }, caption) {
 
 const counted = (number, noun) => `${grouped(number)} ${noun}${number === 1 ? "" : "s"}`;
 
-function showResult({ status, text, warnings = [], notes }) {
-  const remarks = [...warnings.map((warning) => `warning: ${warning}`), ...notes].map((remark) => element("p", remark));
+const folded = (id, title, ...content) => element("details", [element("summary", title), ...content], { id });
+const withVerdict = (items, wanted) => items.filter(({ verdict }) => verdict === wanted);
+
+// The result line, and the items that decide it: what failed or is undecided, and the rest folded.
+function showResult({ status, text, items = [], warnings = [], notes }) {
+  const remarks = warnings.map((warning) => element("p", `warning: ${warning}`));
+  if (notes.length) remarks.push(folded("notes", counted(notes.length, "note"), ...notes.map((note) => element("p", note))));
   $("campaign").append(element("div", [element("p", element("strong", text)), ...remarks], { id: "whole", class: status === "passed" ? "finding held" : "finding" }));
+  const problems = [...withVerdict(items, "failed"), ...withVerdict(items, "undecided")].map(({ verdict, name, message, command }) =>
+    element("div", [element("p", [element("strong", verdict), " ", element("b", name), `: ${message}`]), command && element("p", copied(command))], { class: "problem" }));
+  const others = [["set_aside", "set aside"], ["passed", "passed"]].flatMap(([verdict, words]) => {
+    const lines = withVerdict(items, verdict).map(({ name, message }) => element("p", [element("b", name), `: ${message}`]));
+    return lines.length ? [folded(verdict, `${grouped(lines.length)} ${words}`, ...lines)] : [];
+  });
+  if (items.length) section("items", "items", ...problems, ...others);
 }
 
 function bar(part, whole) {
@@ -65,7 +77,7 @@ function bar(part, whole) {
 function showScenarios(rows) {
   // Only a cluster has the means.
   const width = Math.max(0, ...rows.map((row) => row.length));
-  const titles = ["scenario", "result", "seeds", "runs", "failed", "mean steps", "mean commits", "mean faults"].slice(0, width);
+  const titles = ["scenario", "seeds", "runs", "failed", "mean steps", "mean commits", "mean faults"].slice(0, width);
   if (rows.length) section("scenarios", "scenarios", table(titles, rows.map((row) => titles.map((_, i) => row[i] ?? ""))));
 }
 

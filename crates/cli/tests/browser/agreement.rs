@@ -3,6 +3,7 @@
 use crate::driver::Browser;
 use crate::save_screenshot;
 use assert_cmd::Command;
+use serde_json::{Value, json};
 use std::fs;
 use tempfile::TempDir;
 
@@ -35,6 +36,25 @@ impl Project {
         text
     }
 
+    /// Failed items come first, then the undecided ones, and the rest is folded.
+    fn assert_items_are_listed(&self, browser: &Browser) {
+        let summary = fs::read_to_string(self.0.path().join("reports/latest/summary.json")).unwrap();
+        let summary: Value = serde_json::from_str(&summary).unwrap();
+        let mut expected = Vec::new();
+        for verdict in ["failed", "undecided", "set_aside", "passed"] {
+            let items = summary["result"]["items"].as_array().unwrap().iter();
+            for item in items.filter(|item| item["verdict"] == verdict) {
+                let [name, message] = ["name", "message"].map(|field| item[field].as_str().unwrap());
+                expected.push(format!("{verdict} {name}: {message}"));
+            }
+        }
+        let shown = browser.eval(
+            "const texts = (selector, prefix) => [...document.querySelectorAll(selector)].map((line) => prefix + line.textContent);
+             return [...texts('.problem p:first-child', ''), ...texts('#set_aside p', 'set_aside '), ...texts('#passed p', 'passed ')]",
+        );
+        assert_eq!(shown, json!(expected));
+    }
+
     /// Opens the page of the last campaign, and checks it against what the campaign printed. Every command on the page
     /// must fail as the campaign did. Returns the page's text.
     #[track_caller]
@@ -48,6 +68,7 @@ impl Project {
         let page = browser.eval_text("return document.getElementById('campaign').innerText");
         let lines = || terminal.lines().map(str::trim);
         assert_eq!(page.lines().next(), lines().next_back(), "the results differ");
+        self.assert_items_are_listed(&browser);
         let replays = Vec::from_iter(lines().filter(|line| line.starts_with("whitewater ")));
         assert!(!replays.is_empty(), "{terminal}");
         for command in replays {
@@ -102,4 +123,15 @@ fn measure_that_is_worse_than_its_baseline_has_the_terminals_medians() {
         let (_, now) = change.rsplit_once(", now ").unwrap();
         assert!(page.contains(change) && page.contains(&format!("median {now}")), "{change}\n{page}");
     }
+}
+
+#[test]
+fn undecided_item_has_the_command_that_settles_it() {
+    let scenario = r#"{ version: 1, name: "a", nodes: 3, run_for: "2s", clients: [{ count: 1, every: "200ms" }],
+        chaos: [{ every: "1s", pick: [{ do: { crash: { node: "leader" } }, for: "200ms" }] }],
+        expect: [{ measured: { what: "commit_latency", percent: 99, at_most: "1us" } }] }"#;
+    let project = Project::new(&[("a.json", scenario)]);
+    let terminal = project.run(3, "fuzz a.json --seeds 3");
+    let page = project.page_agreeing_with(&terminal, 3, "undecided.png");
+    assert!(page.starts_with("INCOMPLETE") && page.contains("UNDECIDED expectation "), "{page}");
 }

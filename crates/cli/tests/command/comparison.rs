@@ -98,7 +98,7 @@ fn unsafe_variant_fails_and_is_not_the_best() {
     let (code, _, errors) = run_in(&folder, "run a.json --seeds 10 --format csv");
     assert!(code == 1 && errors.contains("--set variant=unsafe"), "{errors}");
     let (code, text, _) = run_in(&folder, "fuzz a.json --seeds 2");
-    assert!(code == 0 && text.contains("2 variants not run"), "{text}");
+    assert!(code == 1 && text.contains("FAIL a (unsafe)"), "{text}");
 }
 
 #[test]
@@ -177,5 +177,26 @@ fn page_has_the_terminals_failures_and_the_worst_run_of_a_failed_variant_fails()
         }
         let worst = terminal.lines().find_map(|line| line.strip_prefix("Worst run: ")).expect(&terminal);
         assert_eq!(run_in(&folder, worst).0, exit_code, "{worst}");
+    }
+}
+
+#[test]
+fn variant_whose_fault_has_no_effect_is_undecided_in_every_format_and_is_not_the_best() {
+    let fields = format!(
+        r#"{CRASH}, variants: {{ real: {{}}, idle: {{ timeline: [{{ at: "5s", do: {{ restart: {{ node: "n1" }} }} }}] }} }}"#
+    );
+    let folder = folder_with("compare-undecided", &fields);
+    let variants = json(&folder, "run a.json --seeds 5")["comparison"]["variants"].take();
+    assert_eq!([&variants[0]["result"], &variants[1]["result"]], ["PASS", "UNDECIDED"]);
+    assert!(variants[1]["columns"]["downtime_mean"]["best"].is_null(), "{variants}");
+    for (command, row) in [
+        ("run", "\nUNDECIDED idle "),
+        ("run --format csv", r#""idle",UNDECIDED,"#),
+        ("run --format markdown", "| idle | UNDECIDED |"),
+        ("report -o -", "<td>idle</td><td>UNDECIDED</td>"),
+    ] {
+        let (code, text, errors) = run_in(&folder, &format!("{command} a.json --seeds 5"));
+        assert!(code == 3 && text.contains(row), "{command}: {text}{errors}");
+        assert!((text + &errors).contains("it had no effect"), "{command}");
     }
 }

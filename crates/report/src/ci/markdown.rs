@@ -43,7 +43,7 @@ pub fn report_within(report: &TestReport, max_bytes: usize) -> String {
 }
 
 /// The label of an item in a table.
-fn label(item: &Item) -> &'static str {
+pub(crate) fn label(item: &Item) -> &'static str {
     match item.verdict {
         ItemVerdict::Passed => "PASS",
         ItemVerdict::Failed => "FAIL",

@@ -1,12 +1,12 @@
 //! Formats a comparison for programs: as JSON and as CSV.
 
+use crate::ci::markdown::label;
 use crate::comparison::{Column, Comparison, Row};
 use crate::documents::comparison::{CellJson, ComparisonJson, VariantJson};
 use crate::documents::run_json::{CommandSummary, Document, comparison_line};
 use crate::encoding::big_numbers::DecimalString;
 use crate::sections::failure::TraceMode;
 use crate::sections::measures::unit_name;
-use crate::sections::scenario_line::status_label;
 use crate::text::format::printable;
 use whitewater_scenario::internal::Quantity;
 
@@ -50,7 +50,7 @@ impl Comparison<'_> {
             VariantJson {
                 name: row.name.clone(),
                 settings: row.variant.subject.asked.settings.clone(),
-                result: status_label(row.status).1,
+                result: label(&row.worst_item),
                 columns: cells.collect(),
                 worst_seed: row.worst_seed().map(DecimalString),
                 replay: row.replay_command(),
@@ -82,7 +82,7 @@ impl Comparison<'_> {
 
     fn csv_fields(&self, row: &Row<'_>) -> Vec<String> {
         let mut fields = Vec::from_iter(row.variant.choices.iter().map(|choice| csv_text(choice)));
-        fields.extend([status_label(row.status).1.to_owned(), row.variant.summary.totals.runs.to_string()]);
+        fields.extend([label(&row.worst_item).to_owned(), row.variant.summary.totals.runs.to_string()]);
         for (column, cell) in self.columns.iter().zip(&row.cells) {
             let divisor = match column.measure.quantity() {
                 Quantity::Time => 1e9,

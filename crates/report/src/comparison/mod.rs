@@ -13,11 +13,13 @@ mod noise;
 mod page;
 mod text;
 
+use crate::outcome::items::{Item, ItemPlace, ItemVerdict};
+use crate::outcome::test_report::{Status, TestReport};
 use crate::sections::measures::mean;
 use crate::subject::Subject;
 use std::collections::BTreeMap;
 use whitewater_campaign::seeds::SeedRange;
-use whitewater_campaign::summary::{ScenarioStatus, Summary};
+use whitewater_campaign::summary::Summary;
 use whitewater_scenario::internal::{
     MeasureName, Measurements, Quantity, RunMeasure, Statistic, VARIANT_PATH, refusal_by_product,
 };
@@ -131,7 +133,8 @@ struct Row<'a> {
     /// The variant's name, and each varied path with its value.
     name: String,
     variant: Variant<'a>,
-    status: ScenarioStatus,
+    /// The variant's item with the worst status, which gives the row its result.
+    worst_item: Item,
     /// Whether the product of its preset cannot be configured like this.
     is_refused: bool,
     measurements: Measurements<'a>,
@@ -144,12 +147,19 @@ impl Row<'_> {
         if self.variant.choices.is_empty() { self.name.clone() } else { self.variant.choices.join(", ") }
     }
 
-    /// A failed variant is no candidate, and a violation ends its run early, which would make it look available. The
-    /// variants of an interrupted comparison have all run the same seeds.
+    fn has_failed(&self) -> bool {
+        self.worst_item.verdict == ItemVerdict::Failed
+    }
+
+    /// Whether a fault or an expectation is undecided. Runs that were interrupted are no problem of the variant.
+    fn is_undecided(&self) -> bool {
+        self.worst_item.verdict == ItemVerdict::Undecided && !self.worst_item.problems.is_empty()
+    }
+
+    /// A variant that has not passed is no candidate: a violation that ends its run early, or a fault without an effect,
+    /// would make it look available. The variants of an interrupted comparison have all run the same seeds.
     fn is_comparable(&self) -> bool {
-        matches!(self.status, ScenarioStatus::Held | ScenarioStatus::Unfinished)
-            && !self.is_refused
-            && self.variant.summary.totals.runs > 0
+        !self.has_failed() && !self.is_undecided() && !self.is_refused && self.variant.summary.totals.runs > 0
     }
 
     /// The seed of a failed run. Without one, the seed with the most downtime or, if none has any, the longest outage.
@@ -168,7 +178,7 @@ impl Row<'_> {
     /// Repeats the worst run. For a failed variant, the command fails too.
     fn replay_command(&self) -> Option<String> {
         let Variant { subject, summary, .. } = self.variant;
-        if self.status == ScenarioStatus::Unmet && summary.missed.is_none() {
+        if self.worst_item.status == Status::Unmet && summary.missed.is_none() {
             // No run fails alone an expectation over all seeds.
             return Some(subject.rerun_all_command());
         }
@@ -205,13 +215,24 @@ pub struct Comparison<'a> {
 }
 
 impl<'a> Comparison<'a> {
-    /// Compares `variants`, of which there is at least one.
+    /// Compares `variants`, which are the scenarios of `report`. There is at least one.
     #[must_use]
-    pub fn new(name: &'a str, axes: &'a [String], variants: impl IntoIterator<Item = Variant<'a>>) -> Self {
-        let mut rows = Vec::from_iter(variants.into_iter().map(|variant| Row {
+    pub fn new(
+        name: &'a str,
+        axes: &'a [String],
+        report: &TestReport,
+        variants: impl IntoIterator<Item = Variant<'a>>,
+    ) -> Self {
+        let items = report.items();
+        let worst_item = |position| {
+            // Of equal items, this takes the variant's own, which is the first.
+            let own_items = items.iter().rev().filter(|item| item.place == ItemPlace::Scenario(position));
+            own_items.max_by_key(|item| item.status).expect("each scenario has an item").clone()
+        };
+        let mut rows = Vec::from_iter(variants.into_iter().enumerate().map(|(position, variant)| Row {
             name: variant.name(axes),
             variant,
-            status: variant.summary.evaluate(&variant.subject.scenario).status(),
+            worst_item: worst_item(position),
             is_refused:
                 refusal_by_product(&variant.subject.scenario, variant.subject.seeds.first()).is_some(),
             measurements: Measurements::new(&variant.summary.measures),
@@ -255,7 +276,7 @@ fn compare_column(rows: &[Row<'_>], column: Column) -> Vec<Cell> {
         Vec::from_iter(pairs.filter_map(|(value, other_value)| Some(sign * (value? - other_value?))))
     };
     let is_best = |row: &Row<'_>| {
-        if row.status == ScenarioStatus::Unmet && column.has_noise() {
+        if row.worst_item.status == Status::Unmet && column.has_noise() {
             return Some(false);
         }
         let (cost, &(_, best_row)) = cost(row).zip(best)?;

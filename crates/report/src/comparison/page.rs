@@ -1,12 +1,15 @@
 //! Draws a comparison as a web page without scripts: the table, and each variant's distribution of each measure.
 
+use crate::ci::markdown::label;
 use crate::comparison::{Comparison, Row};
 use crate::html::template::fill_template;
+use crate::outcome::items::ItemVerdict;
 use crate::outcome::test_report::conclusion::TestReportExt;
 use crate::outcome::test_report::{Status, TestReport};
 use crate::sections::failure::{TraceMode, all_failure_sections};
 use crate::sections::measures::format_short;
 use crate::text::format::{escape_xml, pluralize};
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::iter::successors;
 use whitewater_scenario::internal::{MeasureName, Quantity};
@@ -102,8 +105,13 @@ impl Comparison<'_> {
     fn table_html(&self) -> String {
         let mut html = "<div class=\"scroll\"><table>\n".to_owned();
         for (position, cells) in self.full_table().iter().enumerate() {
-            let tag = if position == 0 { "th" } else { "td" };
-            let class = if cells[1] == "FAIL" { " class=\"failed\"" } else { "" };
+            let row = position.checked_sub(1).map(|number| &self.rows[number]);
+            let tag = if row.is_none() { "th" } else { "td" };
+            let class = if row.is_some_and(|row| row.has_failed() || row.is_undecided()) {
+                " class=\"failed\""
+            } else {
+                ""
+            };
             let cells = cells.iter().map(|cell| format!("<{tag}>{}</{tag}>", escape_xml(cell)));
             html += &format!("<tr{class}>{}</tr>\n", String::from_iter(cells));
         }
@@ -147,17 +155,25 @@ impl Comparison<'_> {
     }
 }
 
-/// The result line and the failures, as the terminal prints them.
+/// The result line and the failed and undecided items, as the terminal prints them, and the list of all items.
 fn result_html(report: &TestReport) -> String {
     let class = if report.status() == Status::Passed { "finding held" } else { "finding" };
     let line = escape_xml(&report.conclusion().text);
     let mut html = format!("<p id=\"whole\" class=\"{class}\"><strong>{line}</strong></p>\n");
-    let failures = all_failure_sections(&report.record.results(), TraceMode::Story).to_string();
+    let mut failures = all_failure_sections(&report.record.results(), TraceMode::Story);
+    let failures = failures.append(report.undecided_sections(true)).to_string();
     if !failures.is_empty() {
         let lines = Vec::from_iter(failures.trim().lines().map(escape_xml));
         html += &format!("<pre id=\"failures\">{}</pre>\n", lines.join("\n"));
     }
-    html
+    let mut items = report.items();
+    items.sort_by_key(|item| (Reverse(item.status), item.verdict == ItemVerdict::Passed));
+    html += &format!("<details id=\"items\"><summary>{}</summary>\n", pluralize(items.len() as u64, "item"));
+    for item in &items {
+        let text = escape_xml(&format!("{}: {}", item.name, item.message));
+        html += &format!("<p><code>{}</code> {text}</p>\n", label(item));
+    }
+    html + "</details>\n"
 }
 
 /// A variant's histogram, scaled to its highest bar, and its percentiles as text.

@@ -1,10 +1,11 @@
 //! Formats a comparison as a table with notes: for a terminal of 80 columns, and in Markdown.
 
-use crate::ci::markdown::escape_markdown;
+use crate::ci::markdown::{escape_markdown, label};
 use crate::comparison::{COLUMNS, Cell, Column, Comparison, DOWNTIME, Row, noise};
+use crate::outcome::items::ItemVerdict;
+use crate::outcome::test_report::Status;
 use crate::sections::measures::{format_short, measure_warnings, omissions, unmeasured_runs_warning};
 use crate::sections::preset::describe_preset;
-use crate::sections::scenario_line::{has_failed, status_label};
 use crate::text::format::format_number;
 use crate::text::format::{pad_to_width, pluralize, printable};
 use crate::text::markdown_table::{self, Align};
@@ -12,7 +13,6 @@ use crate::text::styled::{Style, StyledText, Wrap};
 use crate::text::table::{aligned_rows, column_widths};
 use std::collections::BTreeSet;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
-use whitewater_campaign::summary::ScenarioStatus;
 use whitewater_scenario::internal::{ClientSettings, Statistic, client_settings_of};
 
 const WIDTH: usize = 80;
@@ -31,8 +31,9 @@ impl Comparison<'_> {
     /// Formats the table, what it shows, and the command that repeats the worst run.
     #[must_use]
     pub fn to_text(&self) -> StyledText {
-        let has_failure = self.rows.iter().any(|row| row.status != ScenarioStatus::Held);
-        let status_width = if has_failure { "FAIL ".len() } else { 0 };
+        let have_all_passed = self.rows.iter().all(|row| row.worst_item.verdict == ItemVerdict::Passed);
+        let label_widths = self.rows.iter().map(|row| label(&row.worst_item).len() + 1);
+        let status_width = if have_all_passed { 0 } else { label_widths.max().unwrap_or(0) };
         let room = |lines: &[String]| WIDTH.saturating_sub(status_width + lines[0].width());
         let mut lines = self.number_lines(2);
         if self.rows.iter().any(|row| row.name.width() > room(&lines)) {
@@ -46,9 +47,14 @@ impl Comparison<'_> {
             output.add(Style::Dim, " ".repeat(status_width + name_width) + &heading).end_line();
         }
         for ((row, name), line) in self.rows.iter().zip(&names).zip(lines) {
-            if has_failure {
-                let (style, status) = status_label(row.status);
-                output.add(style, status).plain(" ");
+            if !have_all_passed {
+                let style = match row.worst_item.verdict {
+                    ItemVerdict::Passed => Style::Good,
+                    ItemVerdict::Failed => Style::Bad,
+                    ItemVerdict::Undecided | ItemVerdict::SetAside => Style::Notice,
+                };
+                let label = label(&row.worst_item);
+                output.add(style, label).plain(" ".repeat(status_width - label.len()));
             }
             output
                 .add_with_wrap(Style::Plain, Wrap::Whole, pad_to_width(name, name_width) + &line)
@@ -134,7 +140,7 @@ impl Comparison<'_> {
         );
         table[0].push("worst seed".to_owned());
         for row in &self.rows {
-            let mut cells = vec![row.values_only(), status_label(row.status).1.to_owned()];
+            let mut cells = vec![row.values_only(), label(&row.worst_item).to_owned()];
             cells.extend(self.columns.iter().zip(&row.cells).map(|(&column, cell)| {
                 let margin = cell
                     .margin
@@ -209,8 +215,10 @@ impl Comparison<'_> {
                 warnings.insert(
                     "a violation ends its run early, so such a variant's numbers are not compared".to_owned(),
                 );
-            } else if self.rows.len() > 1 && row.status == ScenarioStatus::Unmet {
+            } else if self.rows.len() > 1 && row.worst_item.status == Status::Unmet {
                 warnings.insert("a variant that failed is not compared".to_owned());
+            } else if self.rows.len() > 1 && row.is_undecided() {
+                warnings.insert("a variant that is undecided is not compared".to_owned());
             } else if row.measurements.details.is_some_and(|details| !details.had_requests) {
                 warnings.insert("outages and latency need `clients`".to_owned());
             }
@@ -280,7 +288,7 @@ impl Comparison<'_> {
 
     /// The command that repeats a failure or, without one, the run with the most downtime.
     pub(super) fn worst_command(&self) -> Option<String> {
-        if let Some(row) = self.rows.iter().find(|row| has_failed(row.variant.subject, row.variant.summary)) {
+        if let Some(row) = self.rows.iter().find(|row| row.has_failed()) {
             return row.replay_command();
         }
         let downtime = |row: &&Row<'_>| {

@@ -9,8 +9,7 @@ use serde::Serialize;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use unicode_width::UnicodeWidthChar;
-use whitewater_campaign::summary::ScenarioStatus;
-use whitewater_components::internal::{ComponentFailure, ComponentKind, ComponentResults, RunCounts};
+use whitewater_components::internal::{ComponentFailure, ComponentKind, ComponentResults};
 
 /// The columns of a small terminal, less the indentation of a failure's details.
 const TEXT_COLUMNS: usize = 78;
@@ -51,19 +50,6 @@ pub(crate) fn distinct_failures(results: &ComponentResults, is_complete: bool) -
     // A store's failure without any fault must be fixed first, and may explain the others.
     failures.sort_by_key(|failure| (failure.reproduces, failure.rank == 0, severity(failure), failure.runs));
     failures
-}
-
-/// The status of one of a component's scenarios, in the terms of a cluster's.
-pub(crate) fn scenario_status(runs: RunCounts) -> ScenarioStatus {
-    if runs.failed > 0 {
-        ScenarioStatus::Violated
-    } else if runs.unfinished() > 0 {
-        ScenarioStatus::Unfinished
-    } else if runs.passed == 0 {
-        ScenarioStatus::Refused
-    } else {
-        ScenarioStatus::Held
-    }
 }
 
 fn severity(failure: &ComponentFailure) -> Severity {

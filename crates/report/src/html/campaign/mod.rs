@@ -37,10 +37,30 @@ impl StoredReport {
         self.report.failure_sections(true).into_iter().filter_map(|section| section.capsule).collect()
     }
 
-    /// The result as the campaign reported it, which a later release must not judge anew. The oldest documents have
-    /// none.
+    /// The result as the campaign reported it, which a later release must not judge anew.
     fn result(&self) -> Value {
-        self.document.get("result").cloned().unwrap_or_else(|| json!(self.report.conclusion()))
+        let restored = json!(self.report.conclusion());
+        // The oldest documents have no result.
+        let mut result =
+            self.document.get("result").filter(|result| result.is_object()).unwrap_or(&restored).clone();
+        // Commit 8aa84867 and the releases before it stored no items.
+        if result["items"].is_null() && result["status"] == restored["status"] {
+            result["items"] = restored["items"].clone();
+        }
+        // A document has no command that names a capsule, because its folder may move.
+        let mut commands = BTreeMap::new();
+        for item in self.report.items() {
+            if let Some(command) = item.problems.into_iter().find_map(|problem| problem.replay_command) {
+                commands.insert(item.name, command);
+            }
+        }
+        let items = result.get_mut("items").and_then(Value::as_array_mut).into_iter().flatten();
+        for item in items.filter_map(Value::as_object_mut) {
+            if let Some(command) = item.get("name").and_then(|name| commands.get(name.as_str()?)) {
+                item.entry("command").or_insert(command.as_str().into());
+            }
+        }
+        result
     }
 
     /// The scenarios, the number of runs and, if known, the system and the planted bug.

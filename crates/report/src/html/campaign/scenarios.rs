@@ -3,9 +3,8 @@
 use crate::baseline::rule::median;
 use crate::baseline::values_with_seeds;
 use crate::outcome::test_report::TestReport;
-use crate::sections::component::scenario_status;
 use crate::sections::measures::{format_short, mean, unit_name};
-use crate::sections::scenario_line::{has_failed, status_label};
+use crate::sections::scenario_line::has_failed;
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use serde::Serialize;
@@ -16,18 +15,12 @@ use whitewater_components::internal::ScenarioResults;
 use whitewater_scenario::internal::{Measurements, Statistic};
 use whitewater_scenario::measure::Histogram;
 
-/// The cells of the table of scenarios: name, result, seeds, runs and failed runs. A cluster also has means per run.
+/// The cells of the table of scenarios: name, seeds, runs and failed runs. A cluster also has means per run.
 pub(super) fn scenario_rows(report: &TestReport) -> Vec<Value> {
     let component_rows = report.components.iter().flat_map(|results| {
         results.scenarios.iter().map(|ScenarioResults { scenario, runs }| {
             let seeds = format!("from seed {}", results.first_seed);
-            json!([
-                scenario.name(),
-                status_label(scenario_status(*runs)).1,
-                seeds,
-                runs.finished(),
-                runs.failed
-            ])
+            json!([scenario.name(), seeds, runs.finished(), runs.failed])
         })
     });
     let mut results = report.record.results();
@@ -36,9 +29,8 @@ pub(super) fn scenario_rows(report: &TestReport) -> Vec<Value> {
         let totals = &summary.totals;
         let [steps, commits, faults] = [totals.steps, totals.commits, totals.faults]
             .map(|total| (totals.runs > 0).then(|| (total as f64 / totals.runs as f64).round() as u64));
-        let result = status_label(summary.evaluate(&subject.scenario).status()).1;
         let failed = summary.violated.saturating_add(summary.unmet);
-        json!([subject.name, result, subject.seeds(), totals.runs, failed, steps, commits, faults])
+        json!([subject.name, subject.seeds(), totals.runs, failed, steps, commits, faults])
     };
     component_rows.chain(results.into_iter().map(cluster_row)).collect()
 }

@@ -98,7 +98,7 @@ impl TestReport {
     }
 
     /// Says of each undecided item why it is so, and what settles it.
-    pub(super) fn undecided_sections(&self, verbose: bool) -> StyledText {
+    pub(crate) fn undecided_sections(&self, verbose: bool) -> StyledText {
         const MAX_SHOWN_ITEMS: usize = 4;
         let mut output = StyledText::new();
         let items = self.undecided_items();
