@@ -161,18 +161,11 @@ fn execute(mut invocation: Invocation, systems: &[SystemEntry], stop_flag: &Atom
             Ok(systems) => systems,
             Err(error) => return print_error(error),
         };
-        invocation.args.common.unused_project = startup::find_unused_project(&mut invocation.args, &systems);
-        // Warn about an unused project file before a campaign, which can take hours. The warning is
-        // repeated at the end, because that is the part of a CI log that people read.
-        if matches!(invocation.args.command, CliCommand::Test(_) | CliCommand::Fuzz(_)) {
-            startup::warn_of_unused_project(&invocation.args.common);
+        if let Err(error) = startup::require_subject(&mut invocation.args, &systems) {
+            return print_error(error);
         }
         startup::warn_of_untested_components(&mut invocation.args);
-        let exit = dispatch(&invocation, &systems, stop_flag).unwrap_or_else(print_error);
-        if exit == Exit::Held {
-            startup::warn_of_unused_project(&invocation.args.common);
-        }
-        exit
+        dispatch(&invocation, &systems, stop_flag).unwrap_or_else(print_error)
     }));
     if invocation.args.common.program.is_some() {
         program::kill_all_programs();

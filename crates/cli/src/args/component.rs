@@ -48,6 +48,15 @@ pub(crate) struct TestCommand {
 }
 
 impl GlobalArgs {
+    /// The commands of `--machine`, `--store` and `--program`.
+    pub(crate) fn commands_in_options(&self) -> Vec<(TestedPart, &str)> {
+        let components = kinds().filter_map(|kind| {
+            Some((TestedPart::Component(kind), self.component_flags.line(&format!("--{}", kind.key))?))
+        });
+        let program = self.program.as_deref().filter(|_| self.program_folder.is_none());
+        components.chain(program.map(|line| (TestedPart::Cluster, line))).collect()
+    }
+
     /// The command of the external Raft.
     pub(crate) fn program_command(&self) -> Option<ComponentCommand<'_>> {
         let (line, working_dir) = (self.program.as_deref()?, self.program_folder.as_deref());

@@ -98,9 +98,6 @@ pub(crate) struct GlobalArgs {
     /// The project file in use
     #[arg(skip)]
     pub(crate) project: Option<Project>,
-    /// A project file in a subfolder, if the command tests the built-in Raft for lack of a project file
-    #[arg(skip)]
-    pub(crate) unused_project: Option<PathBuf>,
     /// The working directory of a program that the project file names
     #[arg(skip)]
     pub(crate) program_folder: Option<PathBuf>,

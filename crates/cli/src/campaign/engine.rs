@@ -93,7 +93,8 @@ impl Campaign<'_> {
         }
         let mut report = state.finish();
         report.failed_fast = failed_fast;
-        report.suggests_known_failures = global_args.project.is_some();
+        report.suggests_known_failures =
+            global_args.project.as_ref().is_some_and(|project| project.file.exists());
         // An error here must not stop the campaign's results from being printed.
         let error = save(&report).err().map(print_error);
         let env = report_environment(threads, start_time);

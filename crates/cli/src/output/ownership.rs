@@ -90,7 +90,7 @@ fn describe_precious(file: &Path) -> Option<&'static str> {
     let has_field =
         |name| top_level_fields(&text).is_ok_and(|all| all.iter().any(|field| field.name == name));
     let has_settings = || text.lines().any(|line| line.contains('=') && !line.starts_with('#'));
-    if extension == "toml" || has_settings() && Project::read(&file, None).is_ok() {
+    if extension == "toml" || has_settings() && Project::read(&file, &[]).is_ok() {
         Some("a project file")
     } else if file.ends_with(crate::input::baseline::BASELINE_FILE_NAME)
         || has_field("systems") && text.contains("\"whitewater/baseline\"")

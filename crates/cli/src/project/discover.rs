@@ -36,8 +36,7 @@ pub(crate) fn discover_project_file() -> Result<Option<PathBuf>, Box<FileError>>
             let message = "this project file belongs to another user, and can run commands";
             return Err(Box::new(FileError::for_file(&file, message).with_help(&help)));
         }
-        // In a worktree or a submodule, `.git` is a file.
-        if [".git", ".hg", ".jj"].iter().any(|vcs_dir| folder.join(vcs_dir).symlink_metadata().is_ok()) {
+        if is_repository_root(&folder) {
             break;
         }
         folder.push("..");
@@ -45,23 +44,40 @@ pub(crate) fn discover_project_file() -> Result<Option<PathBuf>, Box<FileError>>
     Ok(None)
 }
 
-/// Finds the nearest project file or runner's test below the current directory. Such a file is only
-/// mentioned in a warning, never loaded.
-pub(crate) fn find_project_in_subfolder() -> Option<PathBuf> {
+fn is_repository_root(folder: &Path) -> bool {
+    // In a worktree or a submodule, `.git` is a file.
+    [".git", ".hg", ".jj"].iter().any(|vcs_dir| folder.join(vcs_dir).symlink_metadata().is_ok())
+}
+
+/// The root of the repository that contains `folder`, which is an absolute path.
+pub(crate) fn repository_root(folder: &Path) -> Option<&Path> {
+    folder.ancestors().find(|folder| is_repository_root(folder))
+}
+
+/// The project file that a command in `folder`, which is an absolute path, would use.
+pub(crate) fn project_above(folder: &Path) -> Option<PathBuf> {
+    let root = repository_root(folder);
+    let folders = folder.ancestors().take_while(|folder| root.is_none_or(|root| folder.starts_with(root)));
+    folders.map(|folder| folder.join(FILE_NAME)).find(|file| file.is_file()).filter(|file| is_trusted(file))
+}
+
+/// Finds the nearest project file in a subfolder of `folder`, or runner's test. Such a file is never loaded.
+pub(crate) fn find_project_below(folder: &Path) -> Option<PathBuf> {
     // In Whitewater's own repository the built-in Raft is the system to test, and the projects below are examples.
-    if std::fs::read_to_string("crates/raft/Cargo.toml")
+    if std::fs::read_to_string(folder.join("crates/raft/Cargo.toml"))
         .is_ok_and(|manifest| manifest.contains("name = \"whitewater-raft\""))
     {
         return None;
     }
-    let mut files = walk_files(Path::new(""), MAX_DIR_ENTRIES_TO_SCAN).map(|file| file.path);
-    files.find(|file| (file.ends_with(FILE_NAME) || runner_of(file).is_some()) && file.is_file())
+    let is_project = |file: &Path| file.ends_with(FILE_NAME) && file != folder.join(FILE_NAME);
+    let mut files = walk_files(folder, MAX_DIR_ENTRIES_TO_SCAN).map(|file| file.path);
+    files.find(|file| (is_project(file) || runner_of(file).is_some()) && file.is_file())
 }
 
 /// If `whitewater new` gives this name to the tests that it adds to a repository, returns what runs them.
 pub(crate) fn runner_of(file: &Path) -> Option<&'static str> {
     match file.file_name()?.to_str()?.split_once('.')? {
-        ("whitewater_test", "go") => Some("`go test`"),
+        (stem, "go") if stem.starts_with("whitewater_") && stem.ends_with("_test") => Some("`go test`"),
         (stem, "py") if stem.starts_with("test_whitewater_") => Some("pytest"),
         (stem, "rs") if stem.starts_with("whitewater_machine") || stem.starts_with("whitewater_store") => {
             Some("`cargo test`")

@@ -3,23 +3,30 @@
 
 pub(crate) mod clients;
 pub(crate) mod discover;
+pub(crate) mod identity;
 pub(crate) mod options;
 mod parse;
 mod reader;
 pub(crate) mod scaffold;
 mod validate;
 
+use crate::args::TestedPart;
 use crate::files::error::FileError;
 use crate::files::read_committed_file;
+use crate::output::capsule_store::file_name;
+use crate::project::identity::Identity;
 use crate::project::options::AllowedValues;
 use crate::timeouts::Timeouts;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use whitewater_check::exemptions::Exemptions;
+use whitewater_components::internal::kinds;
 use whitewater_scenario::internal::{PlanSettings, restart_options_mut};
 use whitewater_scenario::plan::{CrashMode, EXTERNAL_SYSTEM, Plan};
 use whitewater_scenario::scenario::Diagnostic;
+
+pub(crate) use parse::DEFAULT_REGRESSIONS_DIR;
 
 /// The name of the project file.
 pub(crate) const FILE_NAME: &str = "whitewater.toml";
@@ -31,8 +38,10 @@ pub(crate) struct Project {
     pub(crate) file: PathBuf,
     /// The folder that contains the project file. Empty for the current directory.
     pub(crate) folder: PathBuf,
-    /// The runner's test for which the file was read.
-    pub(crate) test_name: Option<String>,
+    /// The runner's tests whose known failures apply: the one for which the file was read, or else those that it names.
+    pub(crate) test_names: Vec<String>,
+    /// What the command tests with this file. Empty until the file is applied to the command.
+    pub(crate) identities: Vec<Identity>,
     pub(crate) program: Option<String>,
     pub(crate) system: Option<String>,
     /// The commands that start the components, by project key.
@@ -71,37 +80,58 @@ pub(crate) struct TestProfile {
 }
 
 impl Project {
-    /// Reads and parses a project file, for the runner's test with this name, if any.
+    /// Reads and parses a project file, for the runner's test with these names, if any.
     ///
     /// # Errors
     ///
     /// Returns every error in the file, ordered by position.
-    pub(crate) fn read(file: &Path, test_name: Option<&str>) -> Result<Self, Vec<FileError>> {
+    pub(crate) fn read(file: &Path, test_names: &[String]) -> Result<Self, Vec<FileError>> {
         let text = read_committed_file(file).map_err(|error| vec![*error])?;
-        parse::parse_project(file, text.trim_start_matches('\u{feff}'), test_name).map_err(|errors| {
+        parse::parse_project(file, text.trim_start_matches('\u{feff}'), test_names).map_err(|errors| {
             errors.iter().map(|error| FileError::from_diagnostic(&error.file, error)).collect()
         })
     }
 
     /// The project of a file without any key.
     pub(crate) fn empty() -> Self {
-        parse::parse_project(Path::new(FILE_NAME), "", None).expect("every key is optional")
+        parse::parse_project(Path::new(FILE_NAME), "", &[]).expect("every key is optional")
+    }
+
+    /// Stands in for a missing project file, so that a program's baseline and regressions in `folder` are found.
+    pub(crate) fn implicit(folder: &Path) -> Self {
+        let project = parse::parse_project(&folder.join(FILE_NAME), "", &[]).expect("every key is optional");
+        Self { scenario_paths: Vec::new(), ..project }
+    }
+
+    pub(crate) fn file_name(&self) -> String {
+        file_name(&self.file)
+    }
+
+    /// The commands of the Raft, the state machine and the log store, as far as the file has them.
+    pub(crate) fn commands(&self) -> impl Iterator<Item = (TestedPart, &str)> {
+        let components = kinds().filter_map(|kind| {
+            Some((TestedPart::Component(kind), &**self.component_commands.get(kind.key)?))
+        });
+        components.chain(self.program.as_deref().map(|line| (TestedPart::Cluster, line)))
+    }
+
+    pub(crate) fn identity(&self, part: TestedPart) -> Option<&Identity> {
+        self.identities.iter().find(|identity| identity.part == part)
+    }
+
+    /// Returns true if the two files would build and configure one program alike.
+    fn has_same_setup(&self, other: &Self) -> bool {
+        let assumptions = |project: &Self| {
+            [project.assumes_ordered_links, project.assumes_ordered_writes, project.assumes_atomic_writes]
+        };
+        self.allowed_options == other.allowed_options
+            && self.build_command == other.build_command
+            && assumptions(self) == assumptions(other)
     }
 
     /// The name that scenarios use for the project's system, if the file selects one.
     pub(crate) fn system_name(&self) -> Option<&str> {
         self.program.as_ref().map(|_| EXTERNAL_SYSTEM).or(self.system.as_deref())
-    }
-
-    /// The default folder of regressions, if it has files although the project names another.
-    pub(crate) fn unused_regressions_dir(&self) -> Option<PathBuf> {
-        let folder = self.folder.join(parse::DEFAULT_REGRESSIONS_DIR);
-        let (default, used) = (folder.canonicalize().ok()?, self.regressions_dir.canonicalize().ok());
-        let is_used = |file: &Path| used.as_ref().is_some_and(|used| file.starts_with(used));
-        let mut files = discover::walk_files(&default, discover::MAX_DIR_ENTRIES_TO_SCAN);
-        files
-            .any(|file| file.path.extension() == Some("json".as_ref()) && !is_used(&file.path))
-            .then_some(folder)
     }
 
     /// An error at the value of a dotted key, such as `options.pre_vote` or `scenarios.0`.

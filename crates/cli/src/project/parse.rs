@@ -4,6 +4,7 @@ use crate::files::names::SCENARIO_DIR;
 use crate::project::options::AllowedValues;
 use crate::project::reader::{TomlItem, TomlReader, collect_spans, suggest_spelling};
 use crate::project::{Project, TestProfile};
+use crate::runner::id::TestId;
 use crate::timeouts::{self, Timeouts};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -38,18 +39,18 @@ const SETTING_KEYS: [&str; 11] = [
 const FAILURE_FREQUENCY_KEYS: [&str; 3] = ["runs", "budget", "suite"];
 
 /// The default folder for regression tests.
-pub(super) const DEFAULT_REGRESSIONS_DIR: &str = "whitewater-regressions";
+pub(crate) const DEFAULT_REGRESSIONS_DIR: &str = "whitewater-regressions";
 
-/// Parses `text`, the content of `file`. It leaves out the known failures of tests other than `test_name`.
+/// Parses `text`, the content of `file`. It leaves out the known failures of other tests than `test_names`.
 pub(super) fn parse_project(
     file: &Path,
     text: &str,
-    test_name: Option<&str>,
+    test_names: &[String],
 ) -> Result<Project, Vec<Diagnostic>> {
     let name = file.display().to_string();
     let keys = Vec::from_iter(["program", "system"].into_iter().chain(component_keys()).chain(SETTING_KEYS));
     let mut reader = TomlReader { file: &name, text, top_level_keys: &keys, errors: Vec::new() };
-    let project = reader.read_project(file, test_name).filter(|_| reader.errors.is_empty());
+    let project = reader.read_project(file, test_names).filter(|_| reader.errors.is_empty());
     reader.errors.sort_by_key(|error| (error.line, error.column));
     project.ok_or(reader.errors)
 }
@@ -59,7 +60,7 @@ fn component_keys() -> impl Iterator<Item = &'static str> {
 }
 
 impl<'a> TomlReader<'a> {
-    fn read_project(&mut self, file: &Path, test_name: Option<&str>) -> Option<Project> {
+    fn read_project(&mut self, file: &Path, test_names: &[String]) -> Option<Project> {
         let document = self.parse_document()?;
         let table = self.read_table(&document, self.top_level_keys)?;
         if let (Some(_), Some(system)) = (table.get("program"), table.get("system")) {
@@ -75,14 +76,20 @@ impl<'a> TomlReader<'a> {
             ["system", "build", "regressions"].map(|key| self.read_string(table.get(key)?));
         let mut read_command = |key: &str| self.read_command(key, table.get(key)?);
         let program = read_command("program");
-        let component_commands = component_keys().filter_map(|key| Some((key, read_command(key)?))).collect();
+        let component_commands: BTreeMap<_, _> =
+            component_keys().filter_map(|key| Some((key, read_command(key)?))).collect();
+        let mut test_names = test_names.to_vec();
+        if test_names.is_empty() {
+            let commands = kinds().filter_map(|kind| component_commands.get(kind.key)).chain(&program);
+            test_names.extend(commands.filter_map(|line| Some(TestId::parse(line, &folder)?.name())));
+        }
         let [start_timeout, step_timeout, recovery_deadline] =
             ["start_timeout", "step_timeout", "settle_within"].map(|key| self.read_timeout(table.get(key)?));
         let waivers =
             self.read_list(table.get("waiver"), "`[[waiver]]`, with double brackets", Self::read_waiver);
         let expected_syntax = "`[[known_failure]]`, with double brackets";
         let known_failures = self.read_list(table.get("known_failure"), expected_syntax, |reader, item| {
-            reader.read_known_failure(item, test_name)
+            reader.read_known_failure(item, &test_names)
         });
         let mut spans = BTreeMap::new();
         collect_spans(&document, "", &mut spans);
@@ -90,7 +97,8 @@ impl<'a> TomlReader<'a> {
             table.get("assume").and_then(|item| self.read_assumptions(item)).unwrap_or_default();
         Some(Project {
             file: file.to_owned(),
-            test_name: test_name.map(str::to_owned),
+            test_names,
+            identities: Vec::new(),
             program,
             component_commands,
             system,
@@ -214,7 +222,7 @@ impl<'a> TomlReader<'a> {
             .ok()
     }
 
-    fn read_known_failure(&mut self, item: &TomlItem<'a>, test_name: Option<&str>) -> Option<KnownFailure> {
+    fn read_known_failure(&mut self, item: &TomlItem<'a>, test_names: &[String]) -> Option<KnownFailure> {
         let [property, cause, reason] = self.read_string_fields(
             item,
             ["property", "cause", "reason"],
@@ -225,7 +233,7 @@ impl<'a> TomlReader<'a> {
         let mut failure = failure.map_err(|error| self.record_invalid_exemption(item, &error)).ok()?;
         failure.recorded = recorded_frequency;
         let owner = item.get_ref().get("test").and_then(|name| self.read_string(name));
-        (owner.is_none() || owner.as_deref() == test_name).then_some(failure)
+        owner.is_none_or(|owner| test_names.contains(&owner)).then_some(failure)
     }
 
     /// Reads how often a known failure occurs. The keys `runs` and `budget` must be both present or

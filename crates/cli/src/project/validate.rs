@@ -2,8 +2,8 @@
 //! files that the build may create.
 
 use crate::files::error::FileError;
-use crate::project::Project;
 use crate::project::reader::suggest_spelling;
+use crate::project::{DEFAULT_REGRESSIONS_DIR, Project};
 use std::collections::BTreeMap;
 use whitewater_scenario::plan::{Plan, SystemConfig};
 use whitewater_scenario::scenario::Scenario;
@@ -23,6 +23,15 @@ impl Project {
                 self.error_at_key(&format!("scenarios.{index}"), "no such file or folder", help())
             })
             .collect()
+    }
+
+    /// Returns an error if `regressions` names no folder. A misspelt name would otherwise run none of them.
+    pub(crate) fn missing_regressions_error(&self) -> Option<FileError> {
+        let is_default = self.regressions_dir == self.folder.join(DEFAULT_REGRESSIONS_DIR);
+        let help = "correct the path, which is relative to the project file; or create the folder, with a file \
+                    `.gitkeep` to commit";
+        (!is_default && !self.regressions_dir.is_dir())
+            .then(|| self.error_at_key("regressions", "no such folder", Some(help.to_owned())))
     }
 
     /// Returns an error for each key in `[options]` whose name or value the system under test rejects.

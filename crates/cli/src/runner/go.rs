@@ -4,6 +4,7 @@ use crate::args::TestedPart;
 use crate::error::CliError;
 use crate::files::read;
 use crate::output::{eprint, write_error};
+use crate::runner::id::go_test_functions;
 use std::path::{Path, absolute};
 use std::process::{Command, Stdio};
 use std::{env, fs, io};
@@ -102,10 +103,8 @@ impl GoTest<'_> {
     fn select_function(&self) -> Result<String, CliError> {
         let (text, file) =
             (read(self.file).map_err(|error| CliError::diagnostics([error]))?, self.file.display());
-        let functions = text.lines().filter_map(|line| line.strip_prefix("func ")?.split_once('('));
-        let tests = functions.filter(|(name, rest)| name.starts_with("Test") && !rest.contains(".M)"));
         let names =
-            tests.map(|(name, _)| name).filter(|name| self.function.is_none_or(|wanted| wanted == *name));
+            go_test_functions(&text).filter(|name| self.function.is_none_or(|wanted| wanted == *name));
         match Vec::from_iter(names)[..] {
             [name] => Ok(name.to_owned()),
             [] => {

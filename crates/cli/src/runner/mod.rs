@@ -2,46 +2,19 @@
 //! file can take its place.
 
 mod go;
+pub(crate) mod id;
 
 use crate::args::{GlobalArgs, TestCommand, TestedPart};
 use crate::error::CliError;
 use crate::output::write_error;
 use crate::project::scaffold::create_gitignore;
-use std::path::{Component, Path, PathBuf};
+use crate::runner::id::{TestId, folder_name};
+use std::path::{Path, PathBuf};
 use std::{env, fs};
-use whitewater_components::internal::kinds;
 use whitewater_host::internal::command_line;
 
 /// The folder for the reports and executables of such tests. It hides itself from Git.
 pub(crate) const WORK_DIR: &str = ".whitewater";
-
-/// The parameters of a test can make its name longer than a file system allows.
-const MAX_FOLDER_NAME_LEN: usize = 100;
-
-/// `FILE.py::NAME`, `FILE_test.go` or `FILE_test.go::NAME`.
-struct TestId<'a> {
-    file: &'a Path,
-    function: Option<&'a str>,
-}
-
-impl<'a> TestId<'a> {
-    /// Returns `None` for an ordinary command.
-    fn parse(command: &'a str, folder: &Path) -> Option<Self> {
-        let (file, function) = command.split_once("::").map_or((command, None), |(a, b)| (a, Some(b)));
-        let is_test = file.ends_with("_test.go") || file.ends_with(".py") && function.is_some();
-        // A command, such as `go test a_test.go`, can also end in such a file.
-        let is_path = !file.contains(' ') || folder.join(file).is_file();
-        (is_test && is_path).then_some(Self { file: Path::new(file), function })
-    }
-
-    fn name(&self) -> String {
-        let current_dir = env::current_dir().unwrap_or_default();
-        let stem = self.file.strip_prefix(current_dir).unwrap_or(self.file).with_extension("");
-        let parts = stem.components().filter(|part| matches!(part, Component::Normal(_)));
-        let parts = parts.map(|part| part.as_os_str().to_str().unwrap_or_default());
-        Vec::from_iter(parts.chain(self.function)).join("::")
-    }
-}
 
 /// If the command runs one test of a runner, confines it to that test's part, and returns the test's report folder.
 ///
@@ -49,11 +22,7 @@ impl<'a> TestId<'a> {
 ///
 /// Returns an error if the options do not name exactly one thing to test.
 pub(crate) fn select_test(global_args: &mut GlobalArgs) -> Result<Option<PathBuf>, CliError> {
-    let components = kinds().filter_map(|kind| {
-        Some((TestedPart::Component(kind), global_args.component_flags.line(&format!("--{}", kind.key))?))
-    });
-    let cluster = global_args.program.as_deref().map(|line| (TestedPart::Cluster, line));
-    let parts = Vec::from_iter(components.chain(cluster));
+    let parts = global_args.commands_in_options();
     let name_from_id = parts.iter().find_map(|(_, line)| Some(TestId::parse(line, Path::new(""))?.name()));
     let Some(name) = global_args.test_name.clone().or(name_from_id) else { return Ok(None) };
     let [(part, _)] = parts[..] else {
@@ -83,7 +52,7 @@ pub(crate) fn prepare_tests(global_args: &mut GlobalArgs, is_for_debugger: bool)
     for (part, command) in components.chain(cluster) {
         let folder = command.working_dir.unwrap_or(Path::new(""));
         let Some(id) = TestId::parse(command.line, folder) else { continue };
-        let file = folder.join(id.file);
+        let file = folder.join(command.line.split("::").next().unwrap_or(command.line));
         if !file.is_file() {
             return Err(CliError::usage(format!("the test file {} does not exist", file.display()))
                 .with_help(format!(
@@ -91,10 +60,9 @@ pub(crate) fn prepare_tests(global_args: &mut GlobalArgs, is_for_debugger: bool)
                     command.source
                 )));
         }
-        let (argv, working_dir) = if file.extension().is_some_and(|extension| extension == "go") {
-            let executable =
-                create_work_dir(folder)?.join(folder_name(&id.name()) + ".test" + env::consts::EXE_SUFFIX);
-            let test = go::GoTest { file: &file, function: id.function, part, is_for_debugger };
+        let (argv, working_dir) = if id.is_go() {
+            let executable = create_work_dir(folder)?.join(id.name() + ".test" + env::consts::EXE_SUFFIX);
+            let test = go::GoTest { file: &file, function: id.function.as_deref(), part, is_for_debugger };
             (test.build(&executable)?, file.with_file_name(""))
         } else {
             (
@@ -123,46 +91,4 @@ pub(crate) fn create_work_dir(folder: &Path) -> Result<PathBuf, CliError> {
     let result = fs::create_dir_all(&work_dir).and_then(|()| create_gitignore(&work_dir, "*\n"));
     result.map_err(|error| write_error(&work_dir.display().to_string(), &error))?;
     Ok(work_dir)
-}
-
-/// Turns a test's name into a portable one. If that loses anything, a checksum keeps two tests apart.
-fn folder_name(test_name: &str) -> String {
-    let name = test_name.replace("::", ".");
-    let words = name.split(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c));
-    let mut portable = Vec::from_iter(words).join("-").trim_matches(['.', '-']).to_owned();
-    portable.truncate(MAX_FOLDER_NAME_LEN);
-    if portable == name && !name.is_empty() {
-        return name;
-    }
-    format!("{portable}-{:08x}", crc32fast::hash(name.as_bytes()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn commands_are_not_mistaken_for_tests() {
-        for (command, name) in [
-            ("./store/a_test.go", Some("store.a_test")),
-            ("a_test.go::TestB", Some("a_test.TestB")),
-            ("tests/test_a.py::A::test_b", Some("tests.test_a.A.test_b")),
-            ("./check.py", None),
-            ("go test a_test.go", None),
-            ("python3 -m pytest -s test_a.py::test_b", None),
-        ] {
-            assert_eq!(
-                TestId::parse(command, Path::new("")).map(|id| folder_name(&id.name())).as_deref(),
-                name
-            );
-        }
-    }
-
-    #[test]
-    fn every_test_gets_a_folder_of_its_own() {
-        let long = "x".repeat(300);
-        let names = ["a[b/c]", "a[b c]", "..", "", "../a", &long, &long[1..]].map(folder_name);
-        assert_eq!(std::collections::BTreeSet::from_iter(&names).len(), names.len());
-        assert!(names.iter().all(|name| name.len() < 128 && !name.contains('/') && !name.starts_with('.')));
-    }
 }

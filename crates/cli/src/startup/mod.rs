@@ -2,27 +2,34 @@
 
 mod build;
 mod latest_failure;
+mod unnamed;
+
+pub(crate) use unnamed::require_subject;
 
 use crate::args::choices::ListTopic;
-use crate::args::{CliArgs, CliCommand, GlobalArgs};
+use crate::args::{CliArgs, CliCommand, GlobalArgs, TestedPart};
+use crate::commands::new::write::relative_path;
 use crate::error::CliError;
 use crate::files::error::FileError;
 use crate::files::find_single_scenario;
-use crate::input::overrides::custom_default_system;
+use crate::input::baseline::BASELINE_FILE_NAME;
 use crate::input::systems::select_system;
 use crate::output::invalidate::invalidate_previous_results;
 use crate::output::report_folder::ReportFolder;
 use crate::output::{eprint, write_error};
 use crate::project::clients::{FileState, find_copied_clients};
 use crate::project::discover::{
-    MAX_DIR_ENTRIES_TO_SCAN, discover_project_file, find_project_in_subfolder, runner_of,
+    MAX_DIR_ENTRIES_TO_SCAN, discover_project_file, project_above, repository_root,
 };
-use crate::project::{FILE_NAME, Project};
+use crate::project::identity::Identity;
+use crate::project::{DEFAULT_REGRESSIONS_DIR, FILE_NAME, Project};
+use crate::runner::id::{TestId, name_as_typed};
 use crate::startup::build::run_build_command;
 use crate::startup::latest_failure::select_worst_failure;
 use crate::{Invocation, program, runner};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
+use whitewater_components::internal::MACHINE;
 use whitewater_report::format::printable;
 use whitewater_report::subject::shell_quote;
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
@@ -75,9 +82,11 @@ fn open_project(invocation: &mut Invocation, stop_flag: &AtomicBool) -> Result<(
     {
         *report_dir = file.with_file_name(&*report_dir);
     }
-    let project = file.map_err(|error| vec![*error]).and_then(|file| {
-        file.as_deref().map(|file| Project::read(file, global_args.test_name.as_deref())).transpose()
-    });
+    let mut test_names = Vec::from_iter(global_args.test_name.clone());
+    test_names.extend(test_in_options(global_args).map(|(line, _)| name_as_typed(line)));
+    let project = file
+        .map_err(|error| vec![*error])
+        .and_then(|file| file.as_deref().map(|file| Project::read(file, &test_names)).transpose());
     // Invalidate the previous report first, so that a failure during startup does not leave an old
     // passing report behind.
     invalidate_report(command, project.is_ok(), &invocation.program_name);
@@ -91,7 +100,12 @@ fn open_project(invocation: &mut Invocation, stop_flag: &AtomicBool) -> Result<(
     if matches!(command, CliCommand::Check(check_args) if check_args.scenarios.is_empty()) {
         warn_of_outdated_clients(project.as_ref(), &invocation.program_name);
     }
-    let Some(project) = project else { return Ok(()) };
+    let Some(project) = project else {
+        if let Some(project) = implicit_project(command, global_args) {
+            apply_project(&mut invocation.args, project);
+        }
+        return Ok(());
+    };
     if let Some(reason) = other_system_reason(command, &project).filter(|_| global_args.program.is_none()) {
         eprint(format_args!("note: not using {}: {reason}", project.file.display()));
         if let CliCommand::Test(test_args) = command
@@ -106,18 +120,48 @@ fn open_project(invocation: &mut Invocation, stop_flag: &AtomicBool) -> Result<(
             if global_args.program.is_some() { ", with the program from --program" } else { "" };
         eprint(format_args!("Using {}{override_note}", project.file.display()));
     }
-    if matches!(command, CliCommand::Test(_))
-        && let Some(folder) = project.unused_regressions_dir()
-    {
-        let (folder, used) = (folder.display(), project.regressions_dir.display());
-        eprint(format_args!("warning: the regressions in {folder} do NOT RUN; move them to {used}"));
-    }
     // A test runner builds its own tests.
     if command.needs_system() && !global_args.project_flags.no_build && global_args.test_name.is_none() {
         run_build_command(&project, global_args.quiet, stop_flag)?;
     }
+    if matches!(command, CliCommand::Test(_) | CliCommand::Check(_))
+        && let Some(error) = project.missing_regressions_error()
+    {
+        return Err(CliError::diagnostics([error]));
+    }
     apply_project(&mut invocation.args, project);
     Ok(())
+}
+
+/// The runner's test that `--program`, `--machine` or `--store` names, and the text that does so.
+fn test_in_options(global_args: &GlobalArgs) -> Option<(&str, TestId)> {
+    let mut lines = global_args.commands_in_options().into_iter();
+    lines.find_map(|(_, line)| Some((line, TestId::parse(line, Path::new(""))?)))
+}
+
+/// A program that only the options name has a baseline and regressions too: where its runner would keep them, or else
+/// in the nearest folder of the repository that has any.
+fn implicit_project(command: &mut CliCommand, global_args: &GlobalArgs) -> Option<Project> {
+    let needs_file = matches!(command, CliCommand::Test(test_args) if test_args.record_known_failures);
+    if global_args.project_flags.no_project
+        || global_args.commands_in_options().is_empty()
+        || !command.needs_system()
+        || needs_file
+    {
+        return None;
+    }
+    let current_dir = std::env::current_dir().and_then(|folder| folder.canonicalize()).ok()?;
+    let has_records = |folder: &&Path| {
+        [BASELINE_FILE_NAME, DEFAULT_REGRESSIONS_DIR].iter().any(|name| folder.join(name).exists())
+    };
+    // A test runner starts each package's tests in that package's folder.
+    let root =
+        repository_root(&current_dir).filter(|_| global_args.only_part.is_none()).unwrap_or(&current_dir);
+    let nearest = current_dir.ancestors().take_while(|folder| folder.starts_with(root)).find(has_records);
+    let test = test_in_options(global_args).map(|(_, test)| test);
+    let folder = test.as_ref().map(TestId::root).or(nearest).unwrap_or(&current_dir);
+    let is_needed = matches!(command, CliCommand::Test(_)) || test.is_some() || has_records(&folder);
+    is_needed.then(|| Project::implicit(Path::new(&relative_path(folder, &current_dir))))
 }
 
 fn invalidate_report(command: &CliCommand, is_project_valid: bool, program: &str) {
@@ -199,45 +243,6 @@ pub(crate) fn start_systems(
     Ok(systems)
 }
 
-/// If nothing selects a system, so that the built-in Raft is tested, looks in subfolders for a
-/// project file that the user may have meant.
-pub(crate) fn find_unused_project(
-    CliArgs { command, common: global_args }: &mut CliArgs,
-    systems: &[SystemEntry],
-) -> Option<PathBuf> {
-    let tests_a_system = matches!(
-        command,
-        CliCommand::Test(_)
-            | CliCommand::Fuzz(_)
-            | CliCommand::Run(_)
-            | CliCommand::Explore(_)
-            | CliCommand::Check(_)
-    );
-    let overrides = command.override_args().filter(|_| tests_a_system)?;
-    let is_system_chosen = global_args.project.is_some()
-        || global_args.project_flags.project.is_some()
-        || global_args.project_flags.no_project
-        || global_args.program.is_some()
-        || !global_args.named_components().is_empty()
-        || overrides.system.is_some()
-        || !overrides.bugs.is_empty()
-        || custom_default_system(systems).is_some();
-    if is_system_chosen { None } else { find_project_in_subfolder() }
-}
-
-/// Warns that a project file was found in a subfolder, but that its system is not being tested.
-pub(crate) fn warn_of_unused_project(global_args: &GlobalArgs) {
-    let Some(file) = &global_args.unused_project else { return };
-    if let Some(runner) = runner_of(file) {
-        return eprint(format_args!("warning: this command does NOT RUN {}; {runner} does", file.display()));
-    }
-    let file = shell_quote(&file.to_string_lossy());
-    eprint(format_args!(
-        "warning: {file} is NOT USED, because it is in a subfolder; its system is not tested"
-    ));
-    eprint(format_args!("help: pass `--project {file}`, or `--no-project` to test the built-in Raft"));
-}
-
 /// Warns if the user has named only components, but the command tests a Raft.
 pub(crate) fn warn_of_untested_components(CliArgs { command, common: global_args }: &mut CliArgs) {
     let tests_only_a_raft = matches!(command, CliCommand::Run(_) | CliCommand::Explore(_));
@@ -273,7 +278,11 @@ fn project_file(global_args: &GlobalArgs) -> Result<Option<PathBuf>, Box<FileErr
     match &global_args.project_flags.project {
         Some(path) => Ok(Some(if path.is_dir() { path.join(FILE_NAME) } else { path.clone() })),
         None if global_args.project_flags.no_project => Ok(None),
-        None => discover_project_file(),
+        None => {
+            // From above its module, a test still belongs to the project in which its runner would start it.
+            let of_test = || project_above(test_in_options(global_args)?.1.root());
+            Ok(discover_project_file()?.or_else(of_test))
+        }
     }
 }
 
@@ -304,17 +313,17 @@ fn recorded_system(path: &Path) -> Option<String> {
 
 /// Fills in the arguments that the project file supplies.
 fn apply_project(CliArgs { command, common: global_args }: &mut CliArgs, mut project: Project) {
+    project.identities = Identity::all(&project, global_args);
     if global_args.program.is_some() {
         (project.program, project.system) = (None, None);
     } else if project.program.is_some() && command.needs_system() && global_args.covers_cluster() {
         global_args.program.clone_from(&project.program);
         global_args.program_folder = Some(project.folder.clone());
     }
-    // The project's old build belongs to its own machine, and a test may have another.
-    if global_args.test_name.is_some() && project.component_commands.remove("old_machine").is_some() {
-        eprint(
-            "note: a test does not use `old_machine`; to test upgrades, add --old-machine to its arguments",
-        );
+    // The project's old build belongs to its own machine, and a runner's test may have another.
+    let identity = project.identity(TestedPart::Component(&MACHINE));
+    if global_args.test_name.is_some() && identity.is_none_or(|identity| identity.is_other_than(&project)) {
+        project.component_commands.remove("old_machine");
     }
     if matches!(command, CliCommand::Test(test_args) if test_args.record_known_failures) {
         project.exemptions = project.exemptions.accepting_all_causes();

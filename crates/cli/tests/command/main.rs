@@ -26,6 +26,9 @@ mod faults;
 #[cfg(test)]
 #[cfg(unix)]
 mod foreign_files;
+#[cfg(test)]
+#[cfg(unix)]
+mod identity;
 mod init;
 mod linearizability;
 #[cfg(test)]

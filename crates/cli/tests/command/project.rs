@@ -400,28 +400,19 @@ fn multi_line_build_setting_runs_as_one_shell_script() {
 }
 
 #[test]
-fn unused_project_file_in_a_subfolder_causes_a_warning() {
+fn unused_project_file_in_a_subfolder_is_an_error() {
     let files =
         [(".git", ""), ("services/my raft/whitewater.toml", PROGRAM_SETTING), ("brief.json", SHORT_SCENARIO)];
     let folder = temp_dir_with("project-below", &files);
     let quoted_path =
         format!("'{}'", Path::new("services").join("my raft").join("whitewater.toml").display());
-    let text = assert_exit(&folder, "test -q -k reads --budget 1", 0);
-    assert_contains_all(
-        text.lines().nth_back(1).unwrap(),
-        &["not tested: ", &format!("--project {quoted_path}")],
-    );
-    assert_contains_all(&fs::read_to_string(folder.join("reports/latest/junit.xml")).unwrap(), &["my raft"]);
-    for command_line in ["test -q -k reads --budget 1", "fuzz brief.json --seed 1", "run brief.json"] {
-        assert_contains_all(
-            &assert_exit(&folder, command_line, 0),
-            &[&format!("warning: {quoted_path} is NOT USED")],
-        );
+    fs::write(folder.join("services/my raft/own.json"), SHORT_SCENARIO).unwrap();
+    assert_exit(&folder, "run brief.json", 0);
+    for command_line in ["test -q -k reads --budget 1", "fuzz brief.json --seed 1", "run services/my\\ raft"]
+    {
+        assert_contains_all(&assert_exit(&folder, command_line, 2), &[&format!("--project {quoted_path}")]);
         for flag in ["--no-project", "--system noraft"] {
-            assert!(
-                !assert_exit(&folder, &format!("{command_line} {flag}"), 0).contains("my raft"),
-                "{command_line} {flag}"
-            );
+            assert_exit(&folder, &format!("{command_line} {flag}"), 0);
         }
     }
     assert_exit(&folder, "test --project whitewater.toml", 2);
@@ -512,8 +503,9 @@ fn merge_rejects_shards_if_the_program_has_since_been_edited() {
 fn suite_fails_if_a_known_failure_ends_every_run() {
     let folder = create_project("all-known", &format!("{PROGRAM_SETTING}regressions = 'kept'"));
     let command_line = "test -k brief --budget 1 --no-shrink";
+    assert_contains_all(&assert_exit(&folder, command_line, 2), &["no such folder"]);
+    fs::create_dir(folder.join("kept")).unwrap();
     let text = assert_exit(&folder, &format!("{command_line} -v"), 1);
-    assert_contains_all(&text, &["no regression tests in kept"]);
     let known_failure_lines: Vec<&str> =
         text.lines().skip_while(|line| !line.contains("[[known")).take(4).collect();
     fs::write(folder.join("whitewater.toml"), PROGRAM_SETTING.to_owned() + &known_failure_lines.join("\n"))

@@ -133,17 +133,15 @@ fn saved_failure_file_is_not_rewritten_if_it_does_not_shrink() {
     assert!(warnings.contains("stopped after 1 step; a larger --budget"), "{warnings}");
 }
 
-/// Passes the saved failing run as `/proc/self/fd/0` (stdin). The shrunk run cannot be written
-/// back, because not even root can create files in `/proc`.
 #[test]
 #[ignore = "slow"]
 #[cfg(target_os = "linux")]
 fn shrink_exits_with_74_if_it_cannot_write_the_shrunk_run() {
-    let input = fs::File::open(write_failing_run("shrink-unwritable")).expect("it is there");
-    let mut command = cli_command(&[&["shrink", "/proc/self/fd/0"], &SHRINK_BUDGET_ARGS[..]].concat());
-    let output = command.stdin(input).output().expect("the command starts");
+    let file = write_failing_run("shrink-unwritable");
+    let args = [&["shrink", path_str(&file)], &SHRINK_BUDGET_ARGS[..]].concat();
+    let output = crate::common::command_with_ulimit("-f 0", &args).output().expect("the command starts");
     assert_eq!(output.status.code(), Some(74), "{}", stderr(&output));
-    assert!(stderr(&output).starts_with("error: /proc/self/fd/0: "), "{}", stderr(&output));
+    assert!(stderr(&output).starts_with(&format!("error: {}: ", file.display())), "{}", stderr(&output));
 }
 
 #[test]

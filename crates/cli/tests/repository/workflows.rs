@@ -227,11 +227,13 @@ fn workflow_template_publishes_the_regressions_of_a_failed_build() {
     )
     .unwrap();
     fs::create_dir(folder.join("shards")).unwrap();
+    fs::create_dir_all(folder.join("tests/saved")).unwrap();
     for shard in 1..=2 {
         repository.run_job("test", shard, bug);
         fs::rename(folder.join("reports/latest"), folder.join(format!("shards/shard-{shard}"))).unwrap();
     }
     // The merge job checks out only the project file.
+    fs::remove_dir_all(folder.join("tests")).unwrap();
     fs::remove_dir_all(folder.join("scenarios")).unwrap();
     repository.run_job("merge", 1, bug);
     let steps = workflow_steps(&repository.workflow);
@@ -240,14 +242,10 @@ fn workflow_template_publishes_the_regressions_of_a_failed_build() {
     assert_eq!(fs::read_dir(&artifact).unwrap().count(), 1);
     assert!(fs::read_dir(artifact.join("tests/saved")).unwrap().count() > 0);
 
-    // Regressions in the default folder would never run.
-    let warns = || {
-        let mut command = command_outside_github(env!("CARGO_BIN_EXE_whitewater"));
-        let output = command.current_dir(folder).args(["test", "--regressions"]).output().unwrap();
-        String::from_utf8_lossy(&output.stderr).contains("do NOT RUN; move them to tests/saved")
-    };
+    // Regressions in the default folder run too.
     fs::rename(folder.join("tests/saved"), folder.join("whitewater-regressions")).unwrap();
-    assert!(warns());
-    fs::remove_dir_all(folder.join("whitewater-regressions")).unwrap();
-    assert!(!warns());
+    fs::create_dir(folder.join("tests/saved")).unwrap();
+    let mut command = command_outside_github(env!("CARGO_BIN_EXE_whitewater"));
+    command.current_dir(folder).args(["test", "--regressions", "--bug", "votes-twice"]);
+    assert_eq!(command.output().unwrap().status.code(), Some(1));
 }

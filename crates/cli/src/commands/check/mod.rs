@@ -34,7 +34,8 @@ pub(crate) fn check(
     systems: &[SystemEntry],
     stop_flag: &AtomicBool,
 ) -> Result<Exit, CliError> {
-    let project = global_args.project.as_ref().filter(|_| args.scenarios.is_empty());
+    let project =
+        global_args.project.as_ref().filter(|project| args.scenarios.is_empty() && project.file.exists());
     let external_system =
         systems.iter().find(|system| system.name == program::NAME && args.scenarios.is_empty());
     let components = args
@@ -48,7 +49,9 @@ pub(crate) fn check(
     if external_system.is_some() && args.results.format != OutputFormat::Human {
         return Err(CliError::usage("`check --program` supports only `--format human`"));
     }
-    project.map_or(Ok(()), |project| check_recorded_files(project, global_args))?;
+    if let Some(project) = global_args.project.as_ref().filter(|_| args.scenarios.is_empty()) {
+        check_recorded_files(project, global_args)?;
+    }
     let overrides = ScenarioOverrides::from_args(&args.changes, systems)?;
     let paths = project.map_or(&args.scenarios, |project| &project.scenario_paths);
     let file = args.results.output.as_deref();

@@ -7,7 +7,7 @@ mod changes;
 mod existing;
 mod project;
 mod rust_crate;
-mod write;
+pub(crate) mod write;
 
 pub(crate) use rust_crate::init;
 

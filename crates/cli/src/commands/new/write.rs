@@ -46,7 +46,7 @@ pub(super) fn display(path: &Path) -> String {
 }
 
 /// The relative path from `folder` to `file`. Both must be absolute and without links.
-pub(super) fn relative_path(file: &Path, folder: &Path) -> String {
+pub(crate) fn relative_path(file: &Path, folder: &Path) -> String {
     let common_prefix_len = file.iter().zip(folder).take_while(|(a, b)| a == b).count();
     let parent_segments = folder.iter().skip(common_prefix_len).map(|_| "..".into());
     let child_segments = file.iter().skip(common_prefix_len).map(OsStr::to_string_lossy);

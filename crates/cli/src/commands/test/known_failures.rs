@@ -60,7 +60,7 @@ pub(super) fn record_known_failures(
     // Read the project file again: it may have been edited while the suite ran, which can take hours.
     let text = read_committed_file(&project.file).map_err(|error| CliError::diagnostics([error]))?;
     let (text, change_messages) =
-        update_known_failure_tables(&text, global_args.test_name.as_deref(), &causes, |cause, runs| {
+        update_known_failure_tables(&text, &owners(project, global_args), &causes, |cause, runs| {
             report.frequency_of(cause, runs)
         })
         .map_err(|error| CliError::usage(format!("cannot update {file}: {error}")))?;
@@ -82,11 +82,21 @@ pub(super) fn record_known_failures(
     Ok(())
 }
 
+/// The values of the key `test` in the entries that this command counts. New entries get the first.
+fn owners<'a>(project: &'a Project, global_args: &'a GlobalArgs) -> Vec<Option<&'a str>> {
+    let mut owners = vec![global_args.test_name.as_deref()];
+    owners.extend(project.test_names.iter().map(|name| Some(name.as_str())));
+    // The entries without that key are about the code that the project names, however it is started.
+    let is_named = project.identities.iter().any(|identity| identity.homes[0].own_project.is_some());
+    owners.extend(is_named.then_some(None));
+    owners
+}
+
 /// Adds or updates a `[[known_failure]]` table for each failure cause, and removes those of fixed bugs. Returns the new TOML text
 /// and one line describing each change. Comments and other keys are preserved.
 fn update_known_failure_tables(
     text: &str,
-    test_name: Option<&str>,
+    owners: &[Option<&str>],
     cause_counts: &CauseCounts,
     frequency_of: impl Fn(&Cause, u64) -> Option<FailureFrequency>,
 ) -> Result<(String, Vec<String>), String> {
@@ -112,7 +122,7 @@ fn update_known_failure_tables(
     let runs_by_cause = unlisted_causes.clone();
     let has_only_new_tables = tables.iter().all(|table| table.position().is_none());
     for table in tables.iter_mut() {
-        let Some(cause) = parse_cause(table, test_name) else { continue };
+        let Some(cause) = parse_cause(table, owners) else { continue };
         unlisted_causes.remove(&cause);
         // The command may have tested only the cluster, or only a component.
         let runs = runs_by_cause.get(&cause).copied();
@@ -134,7 +144,7 @@ fn update_known_failure_tables(
         }
     }
     tables.retain(|table| {
-        parse_cause(table, test_name)
+        parse_cause(table, owners)
             .is_none_or(|cause| !superseded_causes.contains(&cause) && !retired_causes.contains(&cause))
     });
     for (cause, runs) in unlisted_causes.into_iter().filter(|(cause, _)| !superseded_causes.contains(cause)) {
@@ -145,7 +155,7 @@ fn update_known_failure_tables(
             .flatten()
             .filter_map(|old_cause| superseded_reasons.get(old_cause));
         let reason = Vec::from_iter(BTreeSet::from_iter(old_reasons.map(String::as_str))).join("; ");
-        let mut table = Table::from_iter(test_name.map(|name| ("test", name)));
+        let mut table = Table::from_iter(owners[0].map(|name| ("test", name)));
         table["property"] = cause.property().name().into();
         table["cause"] = cause.text().into();
         table["reason"] = if reason.is_empty() { DEFAULT_REASON } else { &reason }.into();
@@ -198,8 +208,8 @@ fn inline_list_comments(document: &DocumentMut) -> String {
 }
 
 /// Returns `None` for the entry of another test, whose runs this command has not counted.
-fn parse_cause(table: &Table, test_name: Option<&str>) -> Option<Cause> {
-    let table = Some(table).filter(|table| table.get("test").and_then(Item::as_str) == test_name)?;
+fn parse_cause(table: &Table, owners: &[Option<&str>]) -> Option<Cause> {
+    let table = Some(table).filter(|table| owners.contains(&table.get("test").and_then(Item::as_str)))?;
     Cause::parse(table.get("property")?.as_str()?, table.get("cause")?.as_str()?).ok()
 }
 
@@ -241,7 +251,7 @@ mod tests {
                     reason = 'mine'\nruns = 1 # rare\nbudget = 5_000\n\n[options]\npre_vote = true\n";
         let (new_text, change_messages) = update_known_failure_tables(
             &text.replace('\n', "\r\n"),
-            None,
+            &[None],
             &cause_counts(&[("a", 4), ("say \"b\"", 2)]),
             |_, runs| Some(FailureFrequency::new(runs, 5_000)),
         )
@@ -259,10 +269,11 @@ mod tests {
     fn converting_inline_known_failure_list_to_tables_keeps_its_comments() {
         let text = "# one\nknown_failure = [\n  # two\n  { property = 'progress', cause = 'a', reason = 'r' }, # three\n]\n\
                     [options]\n# pre_vote = 1\n";
-        let (new_text, _) = update_known_failure_tables(text, None, &cause_counts(&[("a", 1)]), |_, runs| {
-            Some(FailureFrequency::new(runs, 7))
-        })
-        .unwrap();
+        let (new_text, _) =
+            update_known_failure_tables(text, &[None], &cause_counts(&[("a", 1)]), |_, runs| {
+                Some(FailureFrequency::new(runs, 7))
+            })
+            .unwrap();
         assert!(
             new_text.contains("[options]\n# pre_vote = 1\n\n# one\n# two\n# three\n[[known_failure]]\n"),
             "{new_text}"

@@ -28,14 +28,13 @@ use crate::input::variants::with_variants;
 use crate::output::capsule_store::file_name;
 use crate::output::eprint;
 use crate::project::Project;
-use crate::project::discover::runner_of;
 use crate::suite::{self, BASELINE_SCENARIOS, FeatureProbe, SUITE_SCENARIOS, SuiteScenario};
 use std::sync::atomic::AtomicBool;
 use whitewater_campaign::shard::Shard;
 use whitewater_components::internal::ComponentScenario;
 use whitewater_report::format::pluralize;
 use whitewater_report::internal::{SuiteExt, takes_part_in_baseline};
-use whitewater_report::subject::{shell_quote, start_message};
+use whitewater_report::subject::start_message;
 use whitewater_report::test_report::Suite;
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 use whitewater_scenario::predicate::closest_match;
@@ -182,8 +181,6 @@ fn plan_suite(
         suite.add_coverage_gap("performance bounds", "they apply only without [options], [assume] and --set");
     }
     baseline.add_to(&mut suite);
-    // Add this warning last, so that it is printed directly above the final result.
-    record_unused_project(&mut suite, global_args);
     suite
 }
 
@@ -265,17 +262,6 @@ fn record_excluded_faults(suite: &mut Suite, project: &Project) {
     }
 }
 
-/// If a project file was found in a subfolder but not used, records in the suite's report that its
-/// system was not tested.
-fn record_unused_project(suite: &mut Suite, global_args: &GlobalArgs) {
-    if let Some(file) = &global_args.unused_project {
-        let (runner, file) = (runner_of(file), shell_quote(&file.to_string_lossy()));
-        let remedy =
-            runner.map_or_else(|| format!("pass --project {file}"), |runner| format!("run {runner}"));
-        suite.add_coverage_gap(format!("THE SYSTEM IN {file}"), remedy);
-    }
-}
-
 /// Returns the Raft to test, or `None` if only components are tested.
 fn system_under_test<'a>(
     test_args: &TestArgs,
@@ -285,22 +271,6 @@ fn system_under_test<'a>(
 ) -> Result<Option<&'a SystemEntry>, CliError> {
     if !global_args.named_components().is_empty() && (!names_raft || !global_args.covers_cluster()) {
         return reject_cluster_options(&test_args.changes, names_raft).map(|()| None);
-    }
-    if !names_raft {
-        let reason =
-            if global_args.project.is_some() { "the project names no system" } else { "no whitewater.toml" };
-        let severity = if global_args.project.is_some() || global_args.project_flags.no_project {
-            "note"
-        } else {
-            "warning"
-        };
-        eprint(format_args!("{severity}: {reason}, so this tests the built-in Raft"));
-        // If there is a project file in a subfolder, a more specific hint is printed elsewhere.
-        if global_args.unused_project.is_none() {
-            eprint(
-                "help: to test your own, put `program = \"COMMAND\"` in whitewater.toml, or run `whitewater new .`",
-            );
-        }
     }
     select_system(&test_args.changes, systems).map(Some)
 }

@@ -91,11 +91,12 @@ fn test_profile_determines_the_seeds_and_scenarios_that_run() {
 fn suite_fails_on_invalid_flags_or_when_no_scenario_is_selected() {
     let folder = temp_dir_with("suite-errors", &[("typo/whitewater.toml", "[profile.ci]\nskip = ['smal']")]);
     for (subfolder, command_line, expected_code, expected_error) in [
-        ("", "test --profile cj", 2, "available: ci, default, nightly"),
-        ("", "test --profile nightly --shard 1/2", 2, "--first-seed"),
+        ("", "test --no-project --profile cj", 2, "available: ci, default, nightly"),
+        ("", "test --no-project --profile nightly --shard 1/2", 2, "--first-seed"),
         ("", "test --budget 0", 2, "positive"),
         ("", "test --bug forgets-vot", 2, "forgets-vote"),
-        ("", "test -k nothing", 4, "no whitewater.toml, so this tests the built-in Raft"),
+        ("", "test", 2, "--system whitewater"),
+        ("", "test --no-project -k nothing", 4, "nothing ran"),
         ("typo", "test", 2, "did you mean `small`?"),
     ] {
         let output = run_cli(&folder.join(subfolder), command_line);

@@ -118,7 +118,9 @@ fn library_and_type_are_recognized() {
         project.write(test, "mine");
         assert_contains(&project.run(&["new", "."], 2), "already exists");
         assert_eq!(project.read(test), "mine");
-        assert_contains(&project.run(&["run", "first-leader"], 0), "does NOT RUN");
+        // Whether or not a project file can name the test, the built-in Raft does not pass in its place.
+        _ = std::fs::remove_file(project.path().join("whitewater.toml"));
+        assert_contains(&project.run(&["test"], 2), "would not run");
     }
 }
 

@@ -3,19 +3,18 @@
 //! Each test is a scenario file `NAME.json`, usually a shrunk capsule (saved failing run). An
 //! optional `NAME.original.json` holds the same run before shrinking. A component's test is its capsule.
 
-use crate::args::GlobalArgs;
+use crate::args::{GlobalArgs, TestedPart};
 use crate::component::read_if_capsule;
 use crate::files::{conflict_error, find_scenarios, read};
+use crate::project::DEFAULT_REGRESSIONS_DIR;
+use crate::project::identity::{Claim, Home, Identity};
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use whitewater_components::internal::ComponentCapsule;
 use whitewater_scenario::scenario::Scenario;
 
-/// The folder for regression tests when there is no project file.
-pub(super) const DEFAULT_REGRESSIONS_DIR: &str = "whitewater-regressions";
-
-/// The subfolder in which each test of a test runner has a folder of its own.
+/// The subfolder in which each test of a test runner has a folder of its own, as does each of several project files.
 pub(super) const BY_TEST_DIR: &str = "by-test";
 
 /// A regression test as read from the regressions folder.
@@ -32,13 +31,69 @@ pub(super) enum RegressionContent {
     Component(ComponentCapsule),
 }
 
+impl StoredRegression {
+    /// `None` if the file is unreadable.
+    fn part(&self) -> Option<TestedPart> {
+        Some(match self.content.as_ref().ok()? {
+            RegressionContent::Cluster(_) => TestedPart::Cluster,
+            RegressionContent::Component(capsule) => TestedPart::Component(capsule.kind),
+        })
+    }
+}
+
 pub(super) fn regressions_dir(global_args: &GlobalArgs) -> &Path {
     let default_dir =
         global_args.scratch_regressions.as_deref().unwrap_or(Path::new(DEFAULT_REGRESSIONS_DIR));
     global_args.project.as_ref().map_or(default_dir, |project| &project.regressions_dir)
 }
 
-/// The name of the runner's test that has saved the regression with this name.
+/// The folder for the new regressions of one part.
+pub(super) fn saving_dir(part: TestedPart, global_args: &GlobalArgs) -> PathBuf {
+    let identity = global_args.project.as_ref().and_then(|project| project.identity(part));
+    let owner = identity.map_or_else(|| global_args.test_name.clone(), Identity::owner);
+    let mut folder = regressions_dir(global_args).to_owned();
+    folder.extend(owner.iter().flat_map(|name| [BY_TEST_DIR, name]));
+    folder
+}
+
+/// Loads the regressions of the code that the command tests, from every folder that has some.
+pub(super) fn load_own_regressions(global_args: &GlobalArgs) -> Vec<StoredRegression> {
+    let main_dir = regressions_dir(global_args);
+    let identities = global_args.project.iter().flat_map(|project| &project.identities);
+    let homes = identities.flat_map(|identity| identity.homes.iter().map(move |home| (identity, home)));
+    let homes = Vec::from_iter(homes);
+    let other_dirs = homes.iter().flat_map(|(_, home)| &home.regressions_dirs).map(PathBuf::as_path);
+    let mut tests = Vec::new();
+    let mut seen_files = BTreeSet::new();
+    for folder in [main_dir].into_iter().chain(other_dirs) {
+        let is_here = |(_, home): &&(&Identity, &Home)| home.regressions_dirs.iter().any(|dir| dir == folder);
+        let claimants = Vec::from_iter(homes.iter().filter(is_here));
+        for mut test in load_regressions(folder) {
+            let is_for = |part| test.part().is_none_or(|own| own == part);
+            let mut claimants = claimants.iter().filter(|(identity, _)| is_for(identity.part));
+            let is_own = match owning_test(&test.name) {
+                Some(owner) => {
+                    global_args.test_name.as_deref() == Some(owner)
+                        || claimants.any(|(identity, home)| identity.claim(owner, home) != Claim::Foreign)
+                }
+                // One whose part is not named is reported, unless a test function covers only its own part.
+                None if folder == main_dir => global_args.only_part.is_none_or(is_for),
+                None => claimants.next().is_some(),
+            };
+            let file = folder.join(&test.name);
+            if is_own && seen_files.insert(file.canonicalize().unwrap_or(file)) {
+                // Two folders may have one name for different runs.
+                if tests.iter().any(|other: &StoredRegression| other.name == test.name) {
+                    test.name = format!("{}/{}", folder.display(), test.name);
+                }
+                tests.push(test);
+            }
+        }
+    }
+    tests
+}
+
+/// The name of the runner's test or of the project file that has saved the regression with this name.
 pub(super) fn owning_test(name: &str) -> Option<&str> {
     Some(name.strip_prefix(BY_TEST_DIR)?.strip_prefix('/')?.split_once('/')?.0)
 }
@@ -57,14 +112,13 @@ pub(crate) fn is_regression(file: &Path, global_args: &GlobalArgs) -> bool {
 
 /// An error message for each regression that cannot be read.
 pub(crate) fn unreadable_regressions(global_args: &GlobalArgs) -> Vec<String> {
-    let reasons =
-        load_regressions(regressions_dir(global_args)).into_iter().filter_map(|test| test.content.err());
+    let reasons = load_own_regressions(global_args).into_iter().filter_map(|test| test.content.err());
     reasons.map(|reason| format!("error: {}", reason.trim_start_matches("error: "))).collect()
 }
 
 /// Loads all regression tests in `folder` and its subfolders, sorted by name. A file or folder
 /// that cannot be read is returned as a test that holds the error.
-pub(super) fn load_regressions(folder: &Path) -> Vec<StoredRegression> {
+fn load_regressions(folder: &Path) -> Vec<StoredRegression> {
     let relative_name = |path: &Path| {
         let relative_path = path.strip_prefix(folder).ok().filter(|_| path != folder);
         relative_path.unwrap_or(path).to_string_lossy().replace('\\', "/")

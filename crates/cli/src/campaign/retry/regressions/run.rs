@@ -1,14 +1,13 @@
 //! Runs the regression tests on the current system under test, even if they were recorded with
 //! another.
 
-use crate::args::{GlobalArgs, OverrideArgs, TestedPart};
+use crate::args::{GlobalArgs, OverrideArgs};
 use crate::campaign::retry::attempts::{Attempt, SavedFailure};
 use crate::campaign::retry::origin::{
     default_plan, is_scenario_edited, judge_as_scenario, plan_for_original_seed, restore_old_defaults,
 };
 use crate::campaign::retry::regressions::folder::{
-    BY_TEST_DIR, DEFAULT_REGRESSIONS_DIR, RegressionContent, StoredRegression, load_regressions, owning_test,
-    regressions_dir,
+    RegressionContent, StoredRegression, load_own_regressions, owning_test, regressions_dir,
 };
 use crate::campaign::retry::verdict::{FailedAttempt, RetryVerdict, retry_failures};
 use crate::output::eprint;
@@ -93,12 +92,6 @@ pub(crate) fn run_regressions(
         let is_due =
             index % options.shard.total() + 1 == options.shard.number() && !stop_flag.load(Ordering::Relaxed);
         let result = match (content, target.system) {
-            // That test may set up another machine or Raft than the project does.
-            _ if owning_test(&name).is_some() && target.global_args.test_name.is_none() => {
-                is_due.then(|| {
-                    Regression::new(&name, RegressionStatus::Skipped, "its own test runs it".to_owned())
-                })
-            }
             (Ok(RegressionContent::Cluster(scenarios)), Some(system)) => {
                 let cluster = ClusterTarget::new(target, system, &scenarios.0);
                 let saved_failure = cluster.prepare_saved_failure(&scenarios.0, scenarios.1.as_ref());
@@ -129,19 +122,10 @@ pub(crate) fn run_regressions(
 
 /// Loads the regressions that the command covers, and says how many there are.
 fn find_regressions(target: &RegressionTarget<'_>, folder: &Path) -> Vec<StoredRegression> {
-    let (tests, others): (Vec<_>, Vec<_>) =
-        load_regressions(folder).into_iter().partition(|test| is_selected(test, target.global_args));
-    // A folder configured in the project file may not exist yet, or may be misspelt.
-    let has_custom_folder =
-        target.global_args.project.is_some() && !folder.ends_with(DEFAULT_REGRESSIONS_DIR);
-    let has_other_owners = others.iter().any(|test| owning_test(&test.name).is_some());
-    let (folder, program) = (folder.display(), &target.command_options.program);
-    if let Some(name) = target.global_args.test_name.as_ref().filter(|_| tests.is_empty() && has_other_owners)
-    {
-        eprint(format_args!(
-            "note: only other tests have regressions; after a rename, move this one's to {folder}/{BY_TEST_DIR}/{name}"
-        ));
-    } else if tests.is_empty() && (target.regressions_only || has_custom_folder) {
+    let tests = load_own_regressions(target.global_args);
+    let folder = folder.display();
+    if tests.is_empty() && target.regressions_only {
+        let program = &target.command_options.program;
         eprint(format_args!(
             "note: no regression tests in {folder}; `{program} test` saves its failures there"
         ));
@@ -149,17 +133,6 @@ fn find_regressions(target: &RegressionTarget<'_>, folder: &Path) -> Vec<StoredR
         eprint(format_args!("Found {} in {folder}", pluralize(tests.len() as u64, "regression")));
     }
     tests
-}
-
-/// A test function leaves out the regressions of other parts and of other test functions.
-fn is_selected(test: &StoredRegression, global_args: &GlobalArgs) -> bool {
-    let Some(part) = global_args.only_part else { return true };
-    match (&test.content, owning_test(&test.name)) {
-        (_, Some(owner)) => global_args.test_name.as_deref() == Some(owner),
-        (Ok(RegressionContent::Cluster(_)), None) => part == TestedPart::Cluster,
-        (Ok(RegressionContent::Component(capsule)), None) => part == TestedPart::Component(capsule.kind),
-        (Err(_), None) => true,
-    }
 }
 
 fn unrunnable_regression(name: &str, reason: &str) -> Regression {

@@ -3,15 +3,18 @@
 //! One bug fails in many scenarios and in many ways, so only a few failures are saved. Existing files
 //! are never changed.
 
-use crate::args::GlobalArgs;
+use crate::args::{GlobalArgs, TestedPart};
 use crate::atomic_file::{prepare_folder, write};
 use crate::campaign::retry::origin::default_plan;
-use crate::campaign::retry::regressions::folder::{BY_TEST_DIR, regressions_dir, unshrunk_run_path};
+use crate::campaign::retry::regressions::folder::{
+    BY_TEST_DIR, regressions_dir, saving_dir, unshrunk_run_path,
+};
 use crate::component::read_if_capsule;
 use crate::error::CliError;
 use crate::files::{find_scenarios, read};
 use crate::output::capsule_store::file_name;
 use crate::output::{eprint, write_error};
+use crate::project::scaffold::create_gitignore;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::io;
@@ -35,14 +38,16 @@ const MAX_SAVED_REGRESSIONS: usize = 3;
 /// more than this many times as often per simulated step.
 const MIN_FAILURE_RATE_RATIO: u64 = 4;
 
+/// A test's name often matches a pattern that is meant for build output, such as `*.*/` or `*_test`.
+const BY_TEST_GITIGNORE: &str = "# Commit these regressions, whatever other rules ignore.\n!*/\n!*.json\n";
+
 /// What a kit's `panic` contains if the mistake is in the user's test.
 const ADAPTER_ERROR: &str = "AdapterError: ";
 
 /// Saves the failures that no failing regression test covers yet. A single shard saves nothing and
 /// leaves saving to `merge`, because all shards must see the same regressions folder.
 pub(crate) fn save_regressions(report: &TestReport, global_args: &GlobalArgs) -> Result<(), CliError> {
-    let (campaign_record, mut folder) = (&report.record, regressions_dir(global_args).to_owned());
-    folder.extend(global_args.test_name.iter().flat_map(|name| [BY_TEST_DIR, name]));
+    let campaign_record = &report.record;
     let is_partial = report.interrupted || !campaign_record.shards.are_complete();
     let Some(regressions) = report.regressions.as_ref().filter(|_| !is_partial) else { return Ok(()) };
     let has_failing_regression = |property: Option<Property>| {
@@ -79,22 +84,26 @@ pub(crate) fn save_regressions(report: &TestReport, global_args: &GlobalArgs) ->
             &campaign_plan(campaign_record, &hung_run.scenario, hung_run.seed)?,
         ))
     });
+    let cluster_tests = groups.filter_map(|group| NewRegression::from_failure_group(campaign_record, group));
+    let cluster_tests = cluster_tests.chain(hung_run_test).map(|test| (TestedPart::Cluster, test));
+    let component_tests = report.components().iter().flat_map(|results| {
+        let tests = new_component_tests(results, &regressions.results);
+        tests.into_iter().map(|test| (TestedPart::Component(results.kind()), test))
+    });
+    let root = regressions_dir(global_args);
     let mut saved_count = 0_u64;
-    for test in groups
-        .filter_map(|group| NewRegression::from_failure_group(campaign_record, group))
-        .chain(hung_run_test)
-        .chain(
-            report.components().iter().flat_map(|results| new_component_tests(results, &regressions.results)),
-        )
-    {
-        let is_new =
-            test.write(&folder).map_err(|error| write_error(&folder.display().to_string(), &error))?;
-        saved_count += u64::from(is_new);
+    for (part, test) in cluster_tests.chain(component_tests) {
+        let folder = saving_dir(part, global_args);
+        let failed = |error| write_error(&folder.display().to_string(), &error);
+        saved_count += u64::from(test.write(&folder).map_err(failed)?);
+        if folder != root {
+            create_gitignore(&root.join(BY_TEST_DIR), BY_TEST_GITIGNORE).map_err(failed)?;
+        }
     }
     // The files are not named, so that the output calls each failure only by the capsule in its command.
     if saved_count > 0 {
         let tests = pluralize(saved_count, "regression");
-        eprint(format_args!("Saved {tests} in {} (commit this folder)", folder.display()));
+        eprint(format_args!("Saved {tests} in {} (commit this folder)", root.display()));
     }
     Ok(())
 }

@@ -114,12 +114,13 @@ pub(super) fn addition(subject: &Subject<'_>, program: &str) -> Result<Addition,
     let root = subject.file.root(&["go.mod"]).unwrap_or(folder);
     let package_path = shell_quote(&[&["."], &path_segments(folder, root)[..]].concat().join("/"));
     let test_path = test_path(&subject.test_label(test_path, is_own));
+    let test_id = path_segments(&test_path, root).join("/");
     // `go test` cannot build the labs that have no module, and stops a long campaign after ten minutes.
     let command = if matches!(subject.library, Some(LAB | NET_RPC))
         || launcher.is_some_and(|file| has_build_tag(file))
     {
-        let option = if subject.kind == Kind::Raft { "program" } else { subject.kind.key() };
-        format!("{program} test --{option} {}", path_argument(&path_segments(&test_path, root).join("/")))
+        let option = subject.kind.project_key();
+        format!("{program} test --{option} {}", path_argument(&test_id))
     } else {
         format!("go test {package_path} -run TestWhitewater -v")
     };
@@ -129,6 +130,7 @@ pub(super) fn addition(subject: &Subject<'_>, program: &str) -> Result<Addition,
     Ok(Addition {
         test: (test_path, fill(&avoid_clashes(template, &taken), &values)),
         support,
+        test_id: Some(test_id),
         command: (root.to_owned(), command),
         ..Addition::default()
     })

@@ -18,6 +18,7 @@ mod manifest;
 mod maven;
 mod names;
 mod openraft;
+mod project_entry;
 mod pytest;
 mod python;
 mod ranking;
@@ -32,6 +33,7 @@ use crate::error::CliError;
 use crate::files::read;
 use crate::project::discover::walk_folders;
 use names::has_word;
+use project_entry::ProjectEntry;
 use ranking::{Medium, medium};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -216,7 +218,7 @@ impl Sources {
     }
 }
 
-/// Adds one test. It replaces no file, and only adds to a manifest and to a Rust module.
+/// Adds one test. It replaces no file, and only adds to a manifest, a Rust module, the project file and `.gitignore`.
 pub(super) fn add_test(args: &NewArgs, sources: &Sources, program: &str) -> Result<(), CliError> {
     let kind = Kind::ALL.into_iter().find(|kind| args.kit.as_deref() == Some(kind.key()));
     let mut subjects = sources.subjects();
@@ -245,7 +247,11 @@ pub(super) fn add_test(args: &NewArgs, sources: &Sources, program: &str) -> Resu
         addition.notes.push(format!("{message}: {help}"));
     }
     let mut text = subject.type_name.map(|_| format!("found {}\n", describe(&subject))).unwrap_or_default();
-    text += &write_files(&addition)?;
+    let entry = ProjectEntry::new(&addition, subject.kind);
+    text += &write_files(&addition, entry.as_ref())?;
+    if let Some(entry) = &entry {
+        _ = writeln!(text, "named the test in {}, so `{program} test` runs it", display(&entry.project.0));
+    }
     // A guess is worth listing only if nothing implements a library's interface.
     let others = subjects.iter().filter(|(_, other)| other.library.is_some() || subject.library.is_none());
     for (_, other) in others.take(MAX_LISTED_SUBJECTS) {
@@ -267,12 +273,12 @@ fn next_step(addition: &Addition) -> String {
 }
 
 /// Returns a line for each change.
-fn write_files(addition: &Addition) -> Result<String, CliError> {
+fn write_files(addition: &Addition, entry: Option<&ProjectEntry>) -> Result<String, CliError> {
     let Addition { test: (test_path, test), support, extended, .. } = addition;
     let test_exists = test_path.symlink_metadata().is_ok();
     // A test from an earlier command may lack what runs it.
     let is_ours = read(test_path).is_ok_and(|text| text.contains("whitewater"));
-    if test_exists && (!is_ours || support.is_empty() && extended.is_empty()) {
+    if test_exists && (!is_ours || support.is_empty() && extended.is_empty() && entry.is_none()) {
         return Err(CliError::usage(format!(
             "{} already exists, so nothing was changed",
             display(test_path)
@@ -282,6 +288,7 @@ fn write_files(addition: &Addition) -> Result<String, CliError> {
     let mut changes =
         Vec::from_iter(support.iter().map(|(path, text)| Change::Create(path, text.as_bytes())));
     changes.extend(extended.iter().map(|(path, text)| Change::Edit(path, text.as_bytes())));
+    changes.extend(entry.into_iter().flat_map(ProjectEntry::changes));
     // The test comes last, so that even a killed process leaves none that does not run.
     changes.extend((!test_exists).then(|| Change::Create(test_path, test.as_bytes())));
     apply(&changes)?;

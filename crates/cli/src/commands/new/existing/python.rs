@@ -4,10 +4,8 @@ use super::names::{fill, has_word, identifier, words};
 use super::pytest;
 use super::subject::{Addition, Kind, SourceFile, Subject, guess_kind, path_segments};
 use crate::commands::new::write::{path_argument, relative_path};
+use crate::runner::id::PYTHON_ROOT_MARKERS;
 use std::path::{Path, PathBuf};
-
-/// `whitewater_testing` looks for the same entries.
-const ROOT_MARKERS: [&str; 5] = ["whitewater.toml", "pyproject.toml", "setup.py", "setup.cfg", ".git"];
 
 const KEYWORDS: &str = "False None True and as assert async await break class continue def del elif else except \
     finally for from global if import in is lambda nonlocal not or pass raise return try while with yield";
@@ -90,6 +88,7 @@ pub(super) fn addition(subject: &Subject<'_>) -> Addition {
         command: (root.to_owned(), format!("python -m pytest{flags} {}", path_argument(&relative_test))),
         test: (path, fill(template, &[("TYPE", class), ("IMPORT", &import), ("CONSTRUCTOR", &constructor)])),
         notes,
+        test_id: Some(format!("{relative_test}::test_{}", subject.kind.key())),
         ..Addition::default()
     }
 }
@@ -106,7 +105,7 @@ struct Layout<'a> {
 
 impl<'a> Layout<'a> {
     fn of(file: &'a SourceFile) -> Self {
-        let project = file.root(&ROOT_MARKERS);
+        let project = file.root(&PYTHON_ROOT_MARKERS);
         let has_relative_import = file.text.lines().any(|line| line.starts_with("from ."));
         // A project's own folder is often no valid name. pytest then does not take it for a package either.
         let is_package = |folder: &Path| {

@@ -21,6 +21,11 @@ impl Kind {
         ["machine", "store", "raft"][self as usize]
     }
 
+    /// The key of the project file, and the option, that name such a test.
+    pub(super) fn project_key(self) -> &'static str {
+        if self == Self::Raft { "program" } else { self.key() }
+    }
+
     pub(super) fn noun(self) -> &'static str {
         ["state machine", "log store", "Raft"][self as usize]
     }
@@ -100,6 +105,8 @@ pub(super) struct Addition {
     pub(super) notes: Vec<String>,
     /// A folder, and the command that runs the test there.
     pub(super) command: (PathBuf, String),
+    /// How a project file in that folder names the test. Only its runner can start a test in Rust or Java.
+    pub(super) test_id: Option<String>,
 }
 
 /// The folders and the file name that lead from `root` to `path`.
