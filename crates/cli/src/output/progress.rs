@@ -117,7 +117,7 @@ impl ProgressDisplay {
             && elapsed >= *next_line_time
         {
             eprint(format_args!("  {}, after {} s", message(), next_line_time.as_secs()));
-            *next_line_time *= 2;
+            *next_line_time *= 4;
         }
     }
 }

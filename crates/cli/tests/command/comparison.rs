@@ -98,7 +98,7 @@ fn unsafe_variant_fails_and_is_not_the_best() {
     let (code, _, errors) = run_in(&folder, "run a.json --seeds 10 --format csv");
     assert!(code == 1 && errors.contains("--set variant=unsafe"), "{errors}");
     let (code, text, _) = run_in(&folder, "fuzz a.json --seeds 2");
-    assert!(code == 1 && text.contains("FAIL a (unsafe)"), "{text}");
+    assert!(code == 1 && text.contains("FAIL a (unsafe)") && text.contains("PASS a (correct)"), "{text}");
 }
 
 #[test]
@@ -146,57 +146,5 @@ fn what_the_numbers_leave_out_is_named() {
         let run = |options| run_in(&folder, &format!("run a.json --seeds 2 --vary nodes=3,5 {options}")).1;
         assert!(run(options).contains(warning), "{}", run(options));
         assert!(!run("").contains(warning));
-    }
-}
-
-#[test]
-fn page_has_the_terminals_failures_and_the_worst_run_of_a_failed_variant_fails() {
-    let folder = folder_with(
-        "compare-failed",
-        r#"clients: [{ count: 1, every: "200ms" }], min_runs: 5,
-        expect: [{ measured: { what: "commit_latency", percent: 50, at_most: "1us" } }]"#,
-    );
-    for (options, exit_code) in [
-        ("leader-in-minority --bug votes-twice --vary nodes=5,7 --seeds 10 -j 1", 1),
-        ("a.json --vary nodes=3,5 --seeds 5 -j 2", 3),
-    ] {
-        let (_, terminal, _) = run_in(&folder, &format!("run {options}"));
-        let (code, page, _) = run_in(&folder, &format!("report {options} -o -"));
-        assert_eq!(code, exit_code);
-        let failures = terminal.lines().skip_while(|line| !line.is_empty());
-        let failures = Vec::from_iter(failures.filter(|line| !line.is_empty()));
-        assert!(failures.len() > 4, "{terminal}");
-        for line in failures {
-            assert!(page.contains(&line.replace('\'', "&#39;")), "{line}\n{page}");
-        }
-        for variant in json(&folder, &format!("run {options}"))["comparison"]["variants"].as_array().unwrap()
-        {
-            let command = variant["replay"].as_str().unwrap();
-            assert!(page.contains(command), "{command}");
-            assert_eq!(run_in(&folder, command).0, exit_code, "{command}");
-        }
-        let worst = terminal.lines().find_map(|line| line.strip_prefix("Worst run: ")).expect(&terminal);
-        assert_eq!(run_in(&folder, worst).0, exit_code, "{worst}");
-    }
-}
-
-#[test]
-fn variant_whose_fault_has_no_effect_is_undecided_in_every_format_and_is_not_the_best() {
-    let fields = format!(
-        r#"{CRASH}, variants: {{ real: {{}}, idle: {{ timeline: [{{ at: "5s", do: {{ restart: {{ node: "n1" }} }} }}] }} }}"#
-    );
-    let folder = folder_with("compare-undecided", &fields);
-    let variants = json(&folder, "run a.json --seeds 5")["comparison"]["variants"].take();
-    assert_eq!([&variants[0]["result"], &variants[1]["result"]], ["PASS", "UNDECIDED"]);
-    assert!(variants[1]["columns"]["downtime_mean"]["best"].is_null(), "{variants}");
-    for (command, row) in [
-        ("run", "\nUNDECIDED idle "),
-        ("run --format csv", r#""idle",UNDECIDED,"#),
-        ("run --format markdown", "| idle | UNDECIDED |"),
-        ("report -o -", "<td>idle</td><td>UNDECIDED</td>"),
-    ] {
-        let (code, text, errors) = run_in(&folder, &format!("{command} a.json --seeds 5"));
-        assert!(code == 3 && text.contains(row), "{command}: {text}{errors}");
-        assert!((text + &errors).contains("it had no effect"), "{command}");
     }
 }

@@ -183,15 +183,15 @@ fn failures_of_several_scenarios_are_listed_with_the_most_severe_last() {
 }
 
 #[test]
-fn unsupported_planted_bug_is_an_error_for_a_file_but_a_skip_in_a_folder() {
+fn unsupported_planted_bug_is_an_error_for_a_file_but_undecided_in_a_folder() {
     assert_eq!(run_stub("lacking", &["--bug", "forgets-vote"]).0.code(), 2);
     let folder = temp_dir_with("lacking-folder", &[("a/calm.json", FAULT_FREE_JSON)]);
     let (exit_status, text) = run_scenarios(&folder, &[folder.join("a")], &["--bug", "forgets-vote"]);
-    assert_eq!(exit_status.code(), 4);
+    assert_eq!(exit_status.code(), 3);
     let skip_line = "SKIP calm  obedient has no bug `forgets-vote`; see `whitewater list bugs`";
     assert!(text.contains(skip_line), "{text}");
     assert!(
-        text.contains("\nNOT TESTED ") && text.contains(": 0 runs passed, 0 failed, 1 skipped"),
+        text.contains("\nINCOMPLETE ") && text.contains(": 0 runs passed, 0 failed, 1 skipped"),
         "{text}"
     );
 }
@@ -204,16 +204,16 @@ fn unknown_bug_exits_with_2_even_for_a_folder() {
 }
 
 #[test]
-fn scenario_with_unsupported_bug_is_skipped_and_others_run() {
+fn scenario_with_unsupported_bug_is_undecided_and_others_run() {
     let unknown_bug_json =
         FAULT_FREE_JSON.replace("\"nodes\"", r#""system": { "x": { "bug": "unheard-of" } }, "nodes""#);
     let folder =
         temp_dir_with("mixed", &[("a/calm.json", FAULT_FREE_JSON), ("a/b/strange.json", &unknown_bug_json)]);
     let (exit_status, text) = run_scenarios(&folder, &[folder.join("a")], &[]);
-    assert_eq!(exit_status.code(), 0, "{text}");
+    assert_eq!(exit_status.code(), 3, "{text}");
     assert!(
-        text.contains("SKIP b/strange")
-            && text.contains("\nPASSED obedient: 1 run passed, 0 failed, 1 skipped\n"),
+        text.contains("UNDECIDED b/strange")
+            && text.contains("\nINCOMPLETE obedient: 1 run passed, 0 failed, 1 skipped; 1 item undecided\n"),
         "{text}"
     );
 }

@@ -37,7 +37,9 @@ fn short_fault_ends_a_long_one_only_without_compose_faults() {
                 {{ at: "1100ms", do: {{ {action}: {{ node: "all" }} }}, for: "100ms" }}]"#
         );
         let folder = folder_with(action, &fields);
-        assert_says(&output_of(&folder, "run a.json", 3), &["timeline[1] of a had no effect"]);
+        assert_says(&output_of(&folder, "run a.json", 3), &["expected max downtime at most 2.000s"]);
+        let text = output_of(&folder, "run a.json --set expect=[]", 3);
+        assert_says(&text, &["UNDECIDED timeline[1] of a it had no effect"]);
         output_of(&folder, "run a.json --set compose_faults=false", 0);
     }
 }
@@ -60,7 +62,7 @@ fn overview_says_what_each_entry_did() {
         { at: "2s", do: { hold: { kind: "append_entries", nth: 2 } } },
         { at: "3s", do: "heal" },
         { at: "4s", do: { crash: { node: "n1" } }, for: "6s" }]"#;
-    let text = output_of(&folder_with("overview", timeline), "run a.json -v", 0);
+    let text = output_of(&folder_with("overview", timeline), "run a.json -v", 3);
     assert_says(
         &text,
         &["(late, due at 0s)", "for 1s (no effect)", "(matched 1 message)", "(cut short at 5s)"],
@@ -73,19 +75,19 @@ fn overview_says_what_each_entry_did() {
 }
 
 #[test]
-fn every_format_warns_of_an_entry_without_effect() {
+fn entry_without_effect_is_undecided_in_every_format() {
     let folder = folder_with("formats", IDLE_RESTART);
     for format in ["human", "json", "ndjson", "junit", "github", "csv", "markdown"] {
         let commands = ["run a.json", "run a.json --vary pre_vote=0,1", "fuzz a.json"];
         for command in &commands[..if ["csv", "markdown"].contains(&format) { 2 } else { 3 }] {
-            let text = output_of(&folder, &format!("{command} --seeds 2 --format {format}"), 0);
+            let text = output_of(&folder, &format!("{command} --seeds 2 --format {format}"), 3);
             assert_says(&text, &["had no effect in any run", "stop"]);
         }
     }
 }
 
 #[test]
-fn only_merged_shards_warn_and_only_of_what_no_run_did() {
+fn only_merged_shards_name_a_fault_and_only_if_it_had_no_effect_in_any_run() {
     let fields = r#"timeline: [{ at: "1s", do: { timeout: { node: "n1" } } }],
         chaos: [{ every: "30s", pick: [{ do: { crash: { node: "leader" } }, for: "1s" }] }]"#;
     let folder = folder_with("shards", fields);
@@ -95,10 +97,12 @@ fn only_merged_shards_warn_and_only_of_what_no_run_did() {
         assert!(!text.contains("no effect"), "{text}");
     }
     for command in ["merge s1 s2", "fuzz a.json --seeds 30"] {
-        let text = output_of(&folder, command, 0);
-        assert_says(&text, &["chaos[0] of a had no effect", " 0 crashes", "recovery check added 30 crashes"]);
+        let text = output_of(&folder, command, 3);
+        assert_says(&text, &["chaos[0] of a it had no effect"]);
         assert!(!text.contains("timeline[0]"), "{text}");
     }
+    let text = output_of(&folder, "fuzz a.json --seeds 30 --set chaos=[]", 0);
+    assert_says(&text, &[" 0 crashes", "recovery check added 30 crashes"]);
 }
 
 #[test]
@@ -150,7 +154,7 @@ fn stall_under_a_node_that_keeps_winning_is_named() {
 fn transfer_whose_only_running_recipient_is_its_target_has_no_effect() {
     let timeline = r#"timeline: [{ at: "1s", do: { crash: { node: "n1" } } },
         { at: "2s", do: { transfer: { node: ["n1", "n2"], to: "n2" } } }]"#;
-    assert_says(&output_of(&folder_with("own-target", timeline), "run a.json", 0), &["hand over to itself"]);
+    assert_says(&output_of(&folder_with("own-target", timeline), "run a.json", 3), &["hand over to itself"]);
 }
 
 #[test]
@@ -316,17 +320,17 @@ fn timeout_has_an_effect_only_if_it_starts_an_election() {
     let timeout = r#"{ at: "0s", do: { timeout: { node: "n1" } } }"#;
     let folder = folder_with("ignored-timeout", &format!("timeline: [{timeout}]"));
     assert_says(
-        &output_of(&folder, "run a.json --set lease_reads=1", 0),
+        &output_of(&folder, "run a.json --set lease_reads=1", 3),
         &["(no effect)", "started no election"],
     );
     assert!(!output_of(&folder, "run a.json --set pre_vote=1", 0).contains("no effect"));
     // The node reads its inbox in order, so a heartbeat from before the timeout cancels it.
-    for (time, remark) in [("1s", "to resume)"), ("1200ms", "to resume; no effect)")] {
+    for (time, exit, remark) in [("1s", 0, "to resume)"), ("1200ms", 3, "to resume; no effect)")] {
         let fields = format!(
             r#"timeline: [{timeout}, {{ at: "1s", do: {{ pause: {{ node: "n2" }} }}, for: "220ms" }},
                 {{ at: "{time}", do: {{ timeout: {{ node: "n2" }} }} }}]"#
         );
-        assert_says(&output_of(&folder_with("queued-timeout", &fields), "run a.json -v", 0), &[remark]);
+        assert_says(&output_of(&folder_with("queued-timeout", &fields), "run a.json -v", exit), &[remark]);
     }
 }
 

@@ -24,7 +24,8 @@ fn run_traced(test_name: &str, node_count: u8, timeline: &Value, trace_level: &s
         "--events",
         path_str(&events_file),
     ]);
-    assert!(output.status.success(), "{}", stderr(&output));
+    // A generated cut may repeat another, which leaves the result incomplete.
+    assert!(stdout(&output).contains(": 1 run passed, 0 failed"), "{}", stderr(&output));
     let events = fs::read_to_string(events_file).expect("the events were written");
     (stdout(&output), events.lines().map(|line| serde_json::from_str(line).expect("it is JSON")).collect())
 }

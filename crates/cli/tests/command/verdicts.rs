@@ -144,9 +144,10 @@ fn undecided_bound_is_named_in_every_format_and_a_missed_one_fails_again() {
     for command in ["human", "json", "ndjson", "junit", "github", "csv", "markdown"]
         .map(|format| format!("run --format {format}"))
     {
-        folder.expect(0, &format!("{command} a.json --seeds 3"), &["not checked in a (needs 20 runs)"]);
+        folder.expect(3, &format!("{command} a.json --seeds 3"), &["deciding that takes 20 runs"]);
     }
-    folder.expect(0, "report a.json --seeds 3 -o -", &["not checked in a (needs 20 runs)"]);
+    folder.expect(3, "report a.json --seeds 3 -o -", &["deciding that takes 20 runs"]);
+    folder.expect(0, "run a.json", &["not checked in a (needs 20 runs)"]);
     folder.expect(0, "why a.json", &["judged only over many seeds"]);
     folder.expect(3, "run a.json --seeds 20", &["worst is seed", "run a.json --seeds 1..20 FAILED"]);
 }
@@ -429,7 +430,7 @@ fn crashes_of_the_recovery_check_decide_no_expectation() {
     let start = r#"{ "at": "0s", "do": { "timeout": { "node": "n1" } } }"#;
     let fields = format!(
         r#""nodes": 5, "run_for": "2s", "timeline": [{start}, {{ "at": "1s", "do": {{ "crash": {{ "node": "n5" }} }} }}],
-        "chaos": [{{ "every": "1h", "pick": [{{ "do": {{ "crash": {{ "node": "n5" }} }} }}] }}]"#
+        "chaos": [{{ "every": "500ms", "pick": [{{ "do": {{ "pause": {{ "node": "n4" }} }}, "for": "1ms" }}] }}]"#
     );
     let folder = Folder::new("settled", &fields);
     let expecting = |predicate| format!(r#"a.json --set 'expect=[{{"eventually":"{predicate}"}}]'"#);

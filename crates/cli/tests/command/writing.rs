@@ -168,7 +168,7 @@ fn fault_that_changes_nothing_is_marked() {
         ("fail_disk: { node: 'n3' }", "500ms", true),
     ] {
         let entries = format!("{crash}, {{ at: '1200ms', do: {{ {action} }}, for: '{duration}' }}");
-        let output = scenario("idle", &entries, "").expect(0, "run a.json", &[]);
+        let output = scenario("idle", &entries, "").expect(if is_idle { 3 } else { 0 }, "run a.json", &[]);
         assert_eq!(output.contains("had no effect"), is_idle, "{output}");
     }
 }

@@ -3,7 +3,6 @@
 //! A shrunk capsule (saved failing run) scripts every event and ends right after its violation, so
 //! an unrelated code change can make it pass while the bug remains. So there are several kinds of [`Attempt`].
 
-use crate::campaign::retry::origin::{missed_expectations, needs_many_seeds};
 use crate::campaign::retry::variations::vary_plan;
 use whitewater_campaign::batch::{Overrides, RunnerFactory};
 use whitewater_campaign::capsule::single_run_plan;
@@ -12,10 +11,9 @@ use whitewater_campaign::internal::{KIT_CHOICES, with_options, within_fault_mode
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
-use whitewater_scenario::internal::{from_plan, retain_claims};
+use whitewater_scenario::internal::from_plan;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
-use whitewater_sim::internal::claim_key;
 use whitewater_systems::program;
 
 /// The total number of simulated steps to spend on timing variations of one saved failing run.
@@ -116,19 +114,8 @@ impl SavedFailure {
         let exemptions =
             self.exemptions.clone().with_saved_stall(saved_stall.and_then(RecordedFailure::stall));
         let job_for = |plan: &Plan| {
-            let mut plan = plan.clone();
-            match &self.failure {
-                // The run is judged by the current expectations, except new ones that need many seeds.
-                Some(failure) if self.is_scenario_edited => {
-                    let has_free_seed = plan.free;
-                    retain_claims(&mut plan, |claim| {
-                        !(has_free_seed && needs_many_seeds(claim))
-                            || missed_expectations(failure).any(|key| key == claim_key(claim))
-                    });
-                }
-                Some(_) if !self.tests_expectations() => plan = single_run_plan(&plan),
-                Some(_) | None => {}
-            }
+            let keeps_expectations = self.failure.is_none() || self.tests_expectations();
+            let plan = if keeps_expectations { plan.clone() } else { single_run_plan(plan) };
             self.job_for_plan(&plan, &exemptions)
         };
         plan.into_iter().chain(&plan.and_then(without_kit_choices)).map(job_for).collect()

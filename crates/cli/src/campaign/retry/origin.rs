@@ -3,7 +3,7 @@
 use whitewater_campaign::fuzz::Job;
 use whitewater_scenario::internal::{
     Claim, ClientRetries, PlanSettings, capacity_of, claims_of, client_settings_of, composes_faults,
-    has_partial_writes, preset_of, source_digest, with_source,
+    has_partial_writes, preset_of, retain_claims, source_digest, with_source,
 };
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
@@ -44,8 +44,22 @@ pub(super) fn missed_expectations(failure: &RecordedFailure) -> impl Iterator<It
 }
 
 /// Returns true if one run of many cannot miss this expectation.
-pub(super) fn needs_many_seeds(claim: &Claim) -> bool {
+fn needs_many_seeds(claim: &Claim) -> bool {
     claim.spans_seeds() && !matches!(claim, Claim::Bound(bound) if bound.limits_every_value())
+}
+
+/// Like [`plan_for_original_seed`]. The run of a missed expectation is judged by all current expectations, however they
+/// are worded now, except new ones that need many seeds.
+pub(super) fn plan_for_retry(capsule: &Scenario, scenario_job: &Job) -> Plan {
+    let mut plan = plan_for_original_seed(capsule, scenario_job);
+    if let Some(failure) =
+        capsule.recorded_failure().filter(|failure| plan.free && failure.is_unmet_expectation())
+    {
+        retain_claims(&mut plan, |claim| {
+            !needs_many_seeds(claim) || missed_expectations(failure).any(|key| key == claim_key(claim))
+        });
+    }
+    plan
 }
 
 /// Makes a saved plan follow its scenario in how a run is judged, so that the two cannot disagree.

@@ -2,9 +2,7 @@
 //! scenarios, system and planted bugs.
 
 use crate::campaign::retry::attempts::{Attempt, SavedFailure};
-use crate::campaign::retry::origin::{
-    default_plan, is_scenario_edited, judge_as_scenario, plan_for_original_seed,
-};
+use crate::campaign::retry::origin::{default_plan, is_scenario_edited, judge_as_scenario, plan_for_retry};
 use crate::campaign::retry::verdict::{FailedAttempt, Retried, RetryVerdict, retry_failures};
 use crate::component::read_if_capsule;
 use crate::error::CliError;
@@ -81,7 +79,7 @@ impl StoredCapsule {
         let origin_job = jobs.iter().find(|job| job.scenario.name() == scenario.name())?;
         let mut recorded_plan = default_plan(scenario);
         judge_as_scenario(&mut recorded_plan, scenario, origin_job);
-        let unshrunk_plan = plan_for_original_seed(scenario, origin_job);
+        let unshrunk_plan = plan_for_retry(scenario, origin_job);
         let is_same_system = recorded_plan.system.name == unshrunk_plan.system.name
             && recorded_plan.system.bugs().collect::<BTreeSet<_>>() == unshrunk_plan.system.bugs().collect();
         let saved_failure = SavedFailure {

@@ -37,7 +37,7 @@ fn generate(number: u64) -> Value {
     let mut runner = TestRunner::new(Config { rng_seed: RngSeed::Fixed(number), ..Config::default() });
     let mut file =
         generator::scenario_files(number % 4).new_tree(&mut runner).expect("no file is rejected").current();
-    // `fuzz` leaves variants out, so they have an oracle of their own.
+    // `run` compares variants and `fuzz` lists them, so they have an oracle of their own.
     file.as_object_mut().expect("a scenario is an object").remove("variants");
     if mix(number, 0).is_multiple_of(3) || !file["system"]["whitewater"].is_object() {
         return file;

@@ -43,6 +43,24 @@ fn conclusion(output: &Output) -> (i32, Value, Value) {
     (output.exit, result["runs"].clone(), result["notes"].clone())
 }
 
+/// The exit code without the undecided items, which only a command that gates has.
+fn exit_of_runs(output: &Output) -> i32 {
+    let is_incomplete = output.stdout.lines().any(|line| line.starts_with("INCOMPLETE "))
+        || output.json()["result"]["status"] == "incomplete";
+    if is_incomplete { 0 } else { output.exit }
+}
+
+/// Commands for one seed agree on the run, and on all else unless one of them has an undecided item.
+fn conclusions(a: &Output, b: &Output) -> [(i32, Value, Value); 2] {
+    let has_undecided_item =
+        |output: &Output| items(&output.json()["result"]["items"]).any(|item| item["verdict"] == "undecided");
+    let compares_notes = !has_undecided_item(a) && !has_undecided_item(b);
+    [a, b].map(|output| {
+        let (_, runs, notes) = conclusion(output);
+        (exit_of_runs(output), runs, if compares_notes { notes } else { Value::Null })
+    })
+}
+
 fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
@@ -68,18 +86,22 @@ fn unchecked(notes: &Value) -> BTreeSet<String> {
 fn commands_agree_on_a_seed(case: &Case) -> Check {
     let with_seed = |command: &str| case.whitewater(&format!("{command} a.json --seed {}", case.seed));
     let run = with_seed("run --format json");
-    let (json, is_failure) = (run.json(), matches!(run.exit, 1 | 3));
+    let json = run.json();
+    let run_exit = exit_of_runs(&run);
+    let is_failure = matches!(run_exit, 1 | 3);
     let standing = &json["scenarios"][0]["standing"];
     require_equal!(json["result"]["runs"]["failed"] == 1, is_failure, "the failed seed is not counted");
-    require_equal!(conclusion(&with_seed("replay --format json")), conclusion(&run), "`replay` differs");
-    require_equal!(
-        conclusion(&with_seed("fuzz --no-shrink --format json --report-dir one")),
-        conclusion(&run),
-        "`fuzz` differs"
-    );
-    require_equal!(with_seed("replay --exec quit").exit, run.exit, "the debugger differs");
+    let replay = with_seed("replay --format json");
+    require_equal!(replay.exit, run_exit, "`replay` differs");
+    let [of_replay, of_run] = conclusions(&replay, &run);
+    require_equal!(of_replay, of_run, "`replay` differs");
+    let fuzz = with_seed("fuzz --no-shrink --format json --report-dir one");
+    require_equal!(fuzz.exit == 0 && run.exit != 0, false, "only `fuzz` passes");
+    let [of_fuzz, of_run] = conclusions(&fuzz, &run);
+    require_equal!(of_fuzz, of_run, "`fuzz` differs");
+    require_equal!(with_seed("replay --exec quit").exit, run_exit, "the debugger differs");
     let why = with_seed("why --format json");
-    require_equal!(why.exit, run.exit, "`why` differs");
+    require_equal!(why.exit, run_exit, "`why` differs");
     require_equal!(is_failure && why.json()["property"].is_null(), false, "`why` names no property");
     require_equal!(&with_seed("report -o -").page_header()["standing"], standing, "`report` differs");
     let export = with_seed("export ndjson").stdout;
@@ -95,19 +117,17 @@ fn commands_agree_on_a_seed(case: &Case) -> Check {
     let says_pass = shrink.stderr.contains("passes");
     require_equal!(says_pass, !is_failure && why.json()["property"].is_null(), "`shrink` differs");
     // `run` shortens a long list.
-    if !is_failure && !json["result"]["notes"].to_string().contains("such as") {
-        require_equal!(
-            unchecked(&why.json()["notes"]),
-            unchecked(&json["result"]["notes"]),
-            "`why` checks other things"
-        );
+    let notes = &replay.json()["result"]["notes"];
+    if !is_failure && !notes.to_string().contains("such as") {
+        require_equal!(unchecked(&why.json()["notes"]), unchecked(notes), "`why` checks other things");
     }
     printed_commands_fail(case, &case.read("one/latest/junit.xml"))
 }
 
 /// A flag either means the same in every command that has it, or leaves the result alone.
 fn flags_agree(case: &Case) -> Check {
-    let exit = |command: &str| case.whitewater(&format!("{command} a.json --seed {}", case.seed)).exit;
+    let output = |command: &str| case.whitewater(&format!("{command} a.json --seed {}", case.seed));
+    let exit = |command: &str| output(command).exit;
     let plain_exit = exit("run");
     for flags in [
         "--trace short",
@@ -123,10 +143,10 @@ fn flags_agree(case: &Case) -> Check {
             "a flag changes the result"
         );
     }
-    require_equal!(exit("replay --judge"), exit("run --judge"), "`replay --judge` differs");
+    require_equal!(exit("replay --judge"), exit_of_runs(&output("run --judge")), "`replay --judge` differs");
     let overrides = ["--set loss=0.2", "--bug votes-once-and-for-all", "--waive progress", "--system noraft"];
     for flags in ["", "--stop early", overrides[case.seed as usize % overrides.len()]] {
-        let run_exit = exit(&format!("run {flags}"));
+        let run_exit = exit_of_runs(&output(&format!("run {flags}")));
         // `run` skips a scenario that the system refuses, while the commands for one run call that an error.
         if !matches!(run_exit, 0 | 1 | 3) {
             continue;
@@ -150,7 +170,7 @@ fn commands_agree_on_variants(case: &Case) -> Check {
     }
     case.write("v.json", &file);
     let with_seed = |command: &str| case.whitewater(&format!("{command} v.json --seed {}", case.seed));
-    let run_exit = with_seed("run").exit;
+    let run_exit = exit_of_runs(&with_seed("run"));
     let Some(outcome) =
         [(0, "held"), (1, "violated"), (3, "unmet")].iter().find(|(exit, _)| *exit == run_exit)
     else {
@@ -210,7 +230,9 @@ fn campaigns_agree(case: &Case) -> Check {
 fn printed_commands_fail(case: &Case, junit: &str) -> Check {
     let report = roxmltree::Document::parse(junit)
         .map_err(|error| ("no JUnit report".to_owned(), error.to_string()))?;
-    for failure in report.descendants().filter(|node| node.has_tag_name("failure")) {
+    let failures = report.descendants().filter(|node| node.has_tag_name("failure"));
+    // An undecided item has no run to reproduce.
+    for failure in failures.filter(|failure| failure.attribute("type") != Some("incomplete")) {
         let command = failure.text().and_then(|text| text.rsplit_once("replay: ")?.1.split_once(' '));
         let command = command.map_or("", |(_, arguments)| arguments);
         let output = case.whitewater(&format!("{} --format json", command.replace("--trace short", "")));

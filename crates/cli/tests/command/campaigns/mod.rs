@@ -9,6 +9,8 @@ pub(crate) mod ci;
 pub(crate) mod conditions;
 pub(crate) mod fake_system;
 pub(crate) mod fuzz;
+#[cfg(test)]
+mod gate;
 pub(crate) mod liveness_failures;
 pub(crate) mod merge;
 pub(crate) mod output;

@@ -53,25 +53,25 @@ fn saved_stall_fails_although_it_has_an_excuse_now() {
         REGRESSION,
         &capsule("progress", &["cluster did not recover: n3 did not catch up"], lost_quorum),
     );
-    assert_contains(&test_regressions(&project, 0), "0 regressions passed, 0 failed, 1 inconclusive");
+    assert_contains(&test_regressions(&project, 3), "0 regressions passed, 0 failed, 1 inconclusive");
 }
 
 #[test]
 fn regression_whose_check_does_not_run_is_inconclusive() {
     let project = project("unchecked");
-    for (options, expected) in
-        [(json!({}), "0 failed, 1 inconclusive"), (json!({ "pre_vote": 1 }), "1 regression passed")]
+    for (options, exit, expected) in
+        [(json!({}), 3, "0 failed, 1 inconclusive"), (json!({ "pre_vote": 1 }), 0, "1 regression passed")]
     {
         project.write(
             REGRESSION,
             &capsule("pre_vote_by_the_rule", &[], json!({ "system": { "whitewater": options } })),
         );
-        assert_contains(&test_regressions(&project, 0), expected);
+        assert_contains(&test_regressions(&project, exit), expected);
     }
 }
 
 #[test]
-fn only_an_edit_of_the_run_or_of_the_missed_expectation_retires_a_regression() {
+fn regression_of_an_edited_scenario_is_judged_by_the_current_expectations() {
     let project = project("edited");
     let crash = json!([{ "at": "1s", "do": { "crash": { "node": "leader" } } }]);
     let bound = |time: &str| json!({ "measured": { "what": "longest_outage", "at_most": time } });
@@ -88,9 +88,13 @@ fn only_an_edit_of_the_run_or_of_the_missed_expectation_retires_a_regression() {
         [json!({ "timeline": crash, "expect": [bound("5s")] }), json!({ "expect": [bound("100ms")] })]
     {
         write(edited);
-        let text = test_regressions(&project, 0);
+        let text = project.run(&["test", "--regressions", "-v"], 0);
         assert_contains(&text, "its scenario has changed");
-        assert_contains(&text, "0 regressions passed, 0 failed, 1 skipped");
+        assert_contains(&text, "1 regression passed, 0 failed");
+    }
+    for missed in [bound("90ms"), bound("110ms"), json!({ "never": "term >= 2" })] {
+        write(json!({ "timeline": crash, "expect": [missed] }));
+        assert_contains(&test_regressions(&project, 3), "of its edited scenario");
     }
 }
 

@@ -30,7 +30,7 @@ fn protocol_violations_name_the_call_and_the_problem() {
         project.run(&[args, &["--machine", "sh counter.sh"]].concat(), exit)
     };
     let correct = r#"echo "{\"reply\":\"apply\",\"results\":[${results#,}],\"state\":{\"total\":$total}}""#;
-    assert_contains(&run_with(correct, &["test", "--budget", "300000"], 0), "not tested: snapshots");
+    assert_contains(&run_with(correct, &["test", "--budget", "300000", "-v"], 0), "not tested: snapshots");
     assert_contains(&run_with(correct, &["check"], 0), "ok   state machine counter");
     for (reply, problem) in [
         (r#"echo '{"reply":"apply","results":[1]}'"#, "the response needs `state`"),

@@ -29,7 +29,7 @@ fn failure_is_saved_replayed_and_retested_until_it_is_fixed() {
     );
     assert_contains(&project.run(&["replay", regression], 5), "no failure");
     project.set_machine("rejects", "");
-    assert_contains(&project.run(&["test", "--regressions"], 0), "its commands are now rejected");
+    assert_contains(&project.run(&["test", "--regressions"], 3), "its commands are now rejected");
     project.set_machine("merges", "");
     project.run(&["test", "--regressions"], 1);
 }
@@ -168,7 +168,7 @@ fn cluster_and_state_machine_run_in_one_test() {
     assert_contains(&text, "PASSED built-in Raft, state machine queue");
     project.set_machine("node-id", "system = \"whitewater\"");
     assert_contains(
-        &project.run(&["test", "--budget", "2_000_000", "--only", "suite/small"], 0),
+        &project.run(&["test", "--budget", "2_000_000", "--only", "suite/small", "-v"], 0),
         "not tested: the state machine",
     );
     project.run(&["test", "--budget", "2_000_000", "--only", "suite/small", "--only", "replicas"], 1);

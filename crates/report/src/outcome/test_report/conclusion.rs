@@ -299,7 +299,9 @@ impl TestReport {
         notes.extend(advice_notes(self.advice));
         notes.extend(self.components.iter().flat_map(component_notes));
         notes.extend(self.exemption_notes());
-        for ((subject, summary), &skipped_runs) in self.record.results().into_iter().zip(&self.skipped_runs) {
+        for (result @ ScenarioResult { subject, summary, .. }, &skipped_runs) in
+            self.scenario_results().zip(&self.skipped_runs)
+        {
             let skip_reasons = summary
                 .refused
                 .iter()
@@ -328,7 +330,7 @@ impl TestReport {
                 |counts: &ExpectationCounts| summary.held.saturating_sub(counts.met + counts.unmet);
             for ((_, key), counts) in &summary.expectations {
                 if passed_without(counts) > 0
-                    && (counts.met > 0 || !subject.requires_expectations())
+                    && (counts.met > 0 || !subject.requires_expectations() || result.has_ended_early())
                     && matches!(ExpectationKind::from_key(key), ExpectationKind::Condition(..))
                 {
                     let runs = pluralize(passed_without(counts), "run");

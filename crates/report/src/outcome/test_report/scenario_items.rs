@@ -137,9 +137,7 @@ impl ScenarioResult<'_> {
             _ if !summary.is_complete() => request.set_aside(LEFT_TO_MERGE),
             ExpectationStatus::Missed => request.set_aside(ENDED_EARLY),
             _ if expectation.result.is_none() && !expectation.is_unmet_sometimes() => {
-                if self.effects().is_some_and(|effects| effects.complete_runs == 0)
-                    || summary.totals.stalled > 0
-                {
+                if self.has_ended_early() {
                     request.set_aside(ENDED_EARLY)
                 } else {
                     let reason = "every run ended before it was due; lengthen `run_for`, or shorten its time";
@@ -168,6 +166,11 @@ impl ScenarioResult<'_> {
         } else {
             request.undecided(reason, Some(self.subject.command_with_more_seeds(needed)))
         }
+    }
+
+    /// Returns true if a failure has ended runs before the end of their recovery check, whether or not it fails them.
+    pub(super) fn has_ended_early(&self) -> bool {
+        self.summary.totals.stalled > 0 || self.effects().is_some_and(|effects| effects.complete_runs == 0)
     }
 
     /// What the faults did, if that is known of every run. The reports of some releases do not say.

@@ -1,6 +1,6 @@
 //! The text output of a campaign.
 
-use crate::outcome::items::ItemVerdict;
+use crate::outcome::items::{ItemKind, ItemVerdict};
 use crate::outcome::record::Record;
 use crate::outcome::test_report::conclusion::TestReportExt;
 use crate::outcome::test_report::{Regressions, Status, TestReport};
@@ -47,7 +47,7 @@ impl TestReport {
                 .append(totals_of_scenarios(&sum_totals(summaries), subjects))
                 .append(admin_request_totals(summaries))
                 .append(determinism_summary(summaries));
-            output.append(self.omitted_probe_lines());
+            output.append(self.omitted_probe_lines()).append(self.set_aside_lines());
         }
         let sections = self.failure_sections(verbose);
         // Only `test` has regressions, if only an empty list of them.
@@ -93,6 +93,21 @@ impl TestReport {
         let counts = Vec::from_iter(counts.into_iter().filter(|(count, _)| *count > 0).map(|(_, text)| text));
         if !counts.is_empty() {
             output.add(Style::Notice, "-v lists: ").plain(counts.join(", ")).end_line();
+        }
+        output
+    }
+
+    /// Names the items that are set aside, and that no line or note above or below names.
+    fn set_aside_lines(&self) -> StyledText {
+        let mut output = StyledText::new();
+        for item in self.items().iter().filter(|item| item.verdict == ItemVerdict::SetAside) {
+            if matches!(
+                item.kind,
+                ItemKind::Expectation | ItemKind::Fault | ItemKind::Feature | ItemKind::BaselineMeasure
+            ) {
+                let line = printable(&format!("{}: {}", item.name, item.message));
+                output.add(Style::Notice, "set aside: ").plain(line).end_line();
+            }
         }
         output
     }

@@ -4,7 +4,8 @@
 use crate::args::{GlobalArgs, OverrideArgs};
 use crate::campaign::retry::attempts::{Attempt, SavedFailure};
 use crate::campaign::retry::origin::{
-    default_plan, is_scenario_edited, judge_as_scenario, plan_for_original_seed, restore_old_defaults,
+    default_plan, is_scenario_edited, judge_as_scenario, plan_for_original_seed, plan_for_retry,
+    restore_old_defaults,
 };
 use crate::campaign::retry::regressions::folder::{
     RegressionContent, StoredRegression, load_own_regressions, owning_test, regressions_dir,
@@ -299,7 +300,7 @@ impl<'a> ClusterTarget<'a> {
         // `--set` is no edit of the scenario, and does not apply to regressions.
         let unchanged_job = scenario_job.filter(|_| self.target.overrides.settings.is_empty());
         let original = match original {
-            _ if keeps_expectations => unchanged_job.map(|job| plan_for_original_seed(capsule, job)),
+            _ if keeps_expectations => unchanged_job.map(|job| plan_for_retry(capsule, job)),
             Some(original) => {
                 // That file records no failure, so only its capsule shows the defaults of its release.
                 let mut original = default_plan(original);

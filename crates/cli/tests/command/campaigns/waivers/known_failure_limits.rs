@@ -96,7 +96,7 @@ fn entries_of_another_version_are_named_in_every_run() {
     for (suite, is_stale, is_older) in [(3, true, true), (SUITE_VERSION, false, false), (99, true, false)] {
         let folder =
             temp_dir_with("known-versions", &[("whitewater.toml", &format!("{entry}suite = {suite}"))]);
-        for command in ["test -k first-leader --for 1s", "test -k first-leader --budget 1"] {
+        for command in ["test -k first-leader --for 1s -v", "test -k first-leader --budget 1 -v"] {
             let text = assert_exit(0, &folder, command);
             assert_eq!(text.contains("; stale counts in 1 known failure"), is_stale, "{text}");
             assert_eq!(
