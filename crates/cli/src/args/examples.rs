@@ -11,7 +11,7 @@ Add --help to a command to see its options. --version prints the version.";
 /// The manual's table of exit codes is generated from this text.
 pub(super) const EXIT_CODES: &str = "\
 Exit codes:
-  0    every run passed, or had only known failures or the violation that it expects
+  0    everything that you asked for was checked and passed, or you have set it aside
   1    a safety property or protocol invariant was violated, or the system panicked or hung
   2    a usage error, an invalid file, or shards that do not belong together
   3    the cluster did not recover, an expectation was not met, or the result is undecided or incomplete
@@ -23,10 +23,10 @@ Exit codes:
   130  a signal interrupted the command; the results so far are written";
 
 pub(super) const COMMON_EXIT_CODES: &str = "\
-Exit codes: 0 passed, 1 a property was violated, 2 bad input, 3 no recovery or a missed expectation. `whitewater manual results` has the others.";
+Exit codes: 0 passed, 1 a property was violated, 2 bad input, 3 no recovery, a missed expectation or an undecided item. `whitewater manual results` has the others.";
 
 pub(super) const TEST_HELP: &str = "\
-Tests the Raft, the state machine and the log store that whitewater.toml names, or the built-in Raft if there is no such file. The profile ci does 10 \
+Tests the Raft, the state machine and the log store that whitewater.toml names. The profile ci does 10 \
 times the work of the default; nightly does 200 times, with random seeds.
 
 Examples:

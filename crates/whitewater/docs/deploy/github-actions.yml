@@ -28,7 +28,7 @@ env:
   # To test your own Raft with the crate from `whitewater new --language rust`, leave RELEASE empty and use these two:
   #   INSTALL: cargo install --locked --path path/to/its/crate --config profile.release.debug-assertions=true --config profile.release.overflow-checks=true
   #   COMMAND: its-name
-  # The path from the repository's root. Without --project, a missing file would test the built-in Raft, and pass.
+  # The path from the repository's root.
   PROJECT: whitewater.toml
   PUSH_OPTIONS: --profile ci
   NIGHTLY_OPTIONS: --profile nightly
