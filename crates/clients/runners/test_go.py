@@ -40,7 +40,7 @@ def counter(module):
     module.write("lib/store/counter.go", COUNTER)
     module.changes()
     assert "cd lib && go test ./store" in module.run("whitewater new .")
-    assert module.changes() == [TEST, "lib/store/whitewater_test.go"]
+    assert module.changes() == ["lib/.gitignore", TEST, "lib/store/whitewater_test.go", "lib/whitewater.toml"]
     module.complete(
         TEST,
         'return []byte("whitewater/add")',

@@ -14,7 +14,7 @@ def bank(repository):
     repository.copy("python/machine/starter/bank.py", "shop/bank.py")
     repository.changes()
     assert "`Bank` in shop/bank.py" in repository.run("python -m whitewater new .")
-    assert repository.changes() == [TEST]
+    assert repository.changes() == [".gitignore", TEST, "whitewater.toml"]
     repository.complete(TEST, 'return {"op": "deposit", "account": random.choice("ab"), "amount": 1}')
     repository.changes()
     return repository
@@ -26,6 +26,7 @@ def test_failure_is_shrunk_saved_and_replayed(bank):
     bank.edit("shop/bank.py", *BUG)
     report = bank.run("pytest", 1)
     assert "a snapshot and a restore do not preserve the state" in report
+    assert "the saved steps still fail" in bank.run("whitewater test --regressions", 1, "shop")
     assert "deposited" in bank.run(bank.replay_command(report), 1)
     assert "the saved steps still fail" in bank.run("pytest", 1, WHITEWATER_ARGS="--regressions")
     bank.edit("shop/bank.py", *reversed(BUG))

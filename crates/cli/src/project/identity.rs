@@ -209,6 +209,23 @@ impl Identity {
         }
     }
 
+    /// Returns true if the regressions that `home` has under this name apply.
+    pub(crate) fn runs_regressions_of(&self, owner: &str, home: &Home) -> bool {
+        let names_owner = |project: &&Project| matches!(Program::in_project(project, self.part), Some(Program::Test(id)) if id.may_be_called(owner));
+        // A command may have taken the place of a runner's test, and any correct Raft passes that test's regressions.
+        let may_be_successor = self.part == TestedPart::Cluster
+            && self.test_name.is_none()
+            && matches!(self.program, Some(Program::Command(_)))
+            && has_test_word(owner)
+            && !owner.ends_with(".toml")
+            && home
+                .projects
+                .iter()
+                .filter(names_owner)
+                .all(|other| Some(other.file_name()) == home.own_project);
+        may_be_successor || self.claim(owner, home) != Claim::Foreign
+    }
+
     fn claim_from_project(&self, owner: Option<&Project>, home: &Home) -> Claim {
         let programs =
             owner.and_then(|owner| Program::in_project(owner, self.part)).zip(self.program.as_ref());
@@ -244,12 +261,16 @@ impl Identity {
             return Claim::Own;
         }
         // `--test-name` takes any text, so a name that no source file has can still be in use.
-        let is_named_by_runner = words(owner)
-            .any(|word| word.starts_with("test_") || word.ends_with("_test"))
+        let is_named_by_runner = has_test_word(owner)
             || owner.contains('.')
                 && self.test_name.as_ref().is_some_and(|name| !files_with_test(name, &folder).is_empty());
         if files.is_empty() && is_named_by_runner { Claim::Inherited } else { Claim::Foreign }
     }
+}
+
+/// Returns true if a name has a word such as pytest and Go require of a test.
+fn has_test_word(name: &str) -> bool {
+    words(name).any(|word| word.starts_with("test_") || word.ends_with("_test"))
 }
 
 /// The project files of a test's repository that mention its file. Only their paths are used, so they start nothing.

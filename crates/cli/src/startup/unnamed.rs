@@ -6,7 +6,7 @@ use crate::error::CliError;
 use crate::output::ownership::SOURCE_EXTENSIONS;
 use crate::project::discover::{MAX_DIR_ENTRIES_TO_SCAN, find_project_below, runner_of, walk_folders};
 use crate::project::{FILE_NAME, Project};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use whitewater_report::subject::shell_quote;
 use whitewater_systems::SystemEntry;
 
@@ -35,11 +35,10 @@ pub(crate) fn require_subject(
     }
     let project = global_args.project.as_ref();
     let unused_file = find_project_below(project.map_or(Path::new(""), |project| &project.folder));
-    // Whoever runs one built-in scenario wants to see it, whatever projects lie below.
+    // Other scenarios are plainly for the built-in Raft, whatever projects lie below.
     let is_meant = |file: &&Path| {
-        let folder = file.with_file_name(".").canonicalize().unwrap_or_default();
-        let is_inside = |path: &Path| path.canonicalize().is_ok_and(|path| path.starts_with(&folder));
-        is_campaign || runner_of(file).is_none() && command.input_paths().iter().any(|path| is_inside(path))
+        let is_own = |input: &PathBuf| input.starts_with("suite") || is_scenario_of(file, input);
+        is_test || is_campaign && project.is_some() || command.input_paths().iter().any(is_own)
     };
     let (cause, remedy) = match (unused_file.as_deref().filter(is_meant), project) {
         (Some(file), _) => (format!("this command would not run {}", file.display()), how_to_run(file)),
@@ -55,6 +54,14 @@ pub(crate) fn require_subject(
     };
     Err(CliError::usage(cause)
         .with_help(format!("{remedy}; for the built-in Raft, pass `--system whitewater`")))
+}
+
+/// Returns true if `input` is in the folder of the project `file`, or is one of that project's scenarios.
+fn is_scenario_of(file: &Path, input: &Path) -> bool {
+    let (None, Ok(input)) = (runner_of(file), input.canonicalize()) else { return false };
+    let listed_paths = Project::read(file, &[]).map(|project| project.scenario_paths).unwrap_or_default();
+    let mut paths = listed_paths.into_iter().chain([file.with_file_name(".")]);
+    paths.any(|path| path.canonicalize().is_ok_and(|path| input.starts_with(path)))
 }
 
 fn how_to_run(file: &Path) -> String {

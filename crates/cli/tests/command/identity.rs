@@ -108,6 +108,8 @@ fn runner_test_has_the_same_records_however_it_is_started() {
     repository.assert_uses_records("ci", "", true);
     repository.record("", "");
     assert_eq!(repository.baseline_keys().len(), 1);
+    project.write("whitewater.toml", "program = 'python3 raft.py'\n");
+    repository.assert_uses_records("", "", true);
 
     // Another test has none of them, but the successor of a renamed one has.
     project.write("tests/test_other.py", TEST);

@@ -366,7 +366,7 @@ fn failed_build_or_invalid_project_file_marks_the_last_report_interrupted() {
     for (project_toml, message) in
         [("build = 'echo broken && false'", "the build failed"), ("bild = 1", "unknown key")]
     {
-        let folder = create_project("stale-result", "build = 'false'");
+        let folder = create_project("stale-result", "system = 'whitewater'\nbuild = 'false'");
         assert_exit(&folder, "fuzz brief --seed 1 --no-build", 0);
         fs::write(folder.join("whitewater.toml"), project_toml).unwrap();
         assert_contains_all(&assert_exit(&folder.join("sub"), "test", 2), &[message]);
@@ -408,7 +408,7 @@ fn unused_project_file_in_a_subfolder_is_an_error() {
         format!("'{}'", Path::new("services").join("my raft").join("whitewater.toml").display());
     fs::write(folder.join("services/my raft/own.json"), SHORT_SCENARIO).unwrap();
     assert_exit(&folder, "run brief.json", 0);
-    for command_line in ["test -q -k reads --budget 1", "fuzz brief.json --seed 1", "run services/my\\ raft"]
+    for command_line in ["test -q -k reads --budget 1", "fuzz suite/small --seed 1", "run services/my\\ raft"]
     {
         assert_contains_all(&assert_exit(&folder, command_line, 2), &[&format!("--project {quoted_path}")]);
         for flag in ["--no-project", "--system noraft"] {

@@ -303,6 +303,9 @@ fn every_example_in_the_help_runs() {
     let mut example_count = 0;
     for subcommand in subcommands() {
         let (folder, text) = (temp_dir("help-examples"), help_text(&subcommand, "--help", "80"));
+        if subcommand == "test" {
+            fs::write(folder.join("whitewater.toml"), "system = 'whitewater'").unwrap();
+        }
         for command in example_setup(&subcommand) {
             assert_exit(&folder, command, command.contains("--bug").into());
         }

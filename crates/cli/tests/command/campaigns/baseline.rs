@@ -274,7 +274,7 @@ fn damaged_file_is_an_error_and_is_never_overwritten() {
     for (text, message) in [
         (String::new(), "damaged baseline"),
         (recorded[..recorded.len() / 2].to_owned(), "damaged baseline"),
-        (recorded.replacen("\"mine\"", "\n<<<<<<< HEAD\n\"mine\"", 1), "damaged baseline"),
+        (recorded.replacen("\"mine\"", "\n<<<<<<< HEAD\n\"mine\"", 1), "merge conflict"),
         (recorded.replace("\"version\": 1", "\"version\": 2"), "cannot read version 2"),
         (recorded.replace("\"time_scale\": 1", "\"time_scale\": 0"), "`time_scale` must be"),
         (recorded.replace("\"terms\"", "\"turns\""), "unknown measure `turns`"),

@@ -7,7 +7,7 @@ use crate::args::{GlobalArgs, TestedPart};
 use crate::component::read_if_capsule;
 use crate::files::{conflict_error, find_scenarios, read};
 use crate::project::DEFAULT_REGRESSIONS_DIR;
-use crate::project::identity::{Claim, Home, Identity};
+use crate::project::identity::{Home, Identity};
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -74,7 +74,7 @@ pub(super) fn load_own_regressions(global_args: &GlobalArgs) -> Vec<StoredRegres
             let is_own = match owning_test(&test.name) {
                 Some(owner) => {
                     global_args.test_name.as_deref() == Some(owner)
-                        || claimants.any(|(identity, home)| identity.claim(owner, home) != Claim::Foreign)
+                        || claimants.any(|(identity, home)| identity.runs_regressions_of(owner, home))
                 }
                 // One whose part is not named is reported, unless a test function covers only its own part.
                 None if folder == main_dir => global_args.only_part.is_none_or(is_for),
