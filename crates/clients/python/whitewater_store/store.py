@@ -98,7 +98,7 @@ class Store:
     """Whether the node compacts at startup if no entry follows its snapshot. With None, only if that was not synced."""
 
     late_compactions: bool | None = None
-    """Whether the node can compact up to a lower index than before. With None, a failure after that is a warning."""
+    """Whether the node can compact up to a lower index than before. Unless it is False, the store must ignore that."""
 
     def open(self, folder: str) -> State:
         """Creates the store or recovers it. The folder exists, and must hold all of the store's files."""

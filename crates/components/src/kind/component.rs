@@ -153,7 +153,6 @@ pub enum RetestVerdict<F> {
     Failed(F),
     /// It has only known failures.
     Known,
-    Skipped(String),
     Inconclusive(String),
     Aborted(String),
 }

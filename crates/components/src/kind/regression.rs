@@ -29,7 +29,6 @@ pub(super) fn regression_runner(component: &impl Component) -> RegressionRunner<
             }
             RetestVerdict::Passed(evidence) => RetestVerdict::Passed(evidence),
             RetestVerdict::Known => RetestVerdict::Known,
-            RetestVerdict::Skipped(reason) => RetestVerdict::Skipped(reason),
             RetestVerdict::Inconclusive(reason) => RetestVerdict::Inconclusive(reason),
             RetestVerdict::Aborted(reason) => RetestVerdict::Aborted(reason),
         };

@@ -82,7 +82,7 @@ impl Details for MachineDetails {
                 .chain(self.skip_reasons.values().map(|reason| printable(reason)))
                 .map(|gap| ("not tested", gap)),
         );
-        lines.extend(self.warnings(results).map(|warning| ("warning", warning)));
+        lines.extend(self.live_snapshot_warning(results).map(|warning| ("warning", warning)));
         lines
     }
 
@@ -116,6 +116,9 @@ impl Details for MachineDetails {
         let (declared, evidence) = (&self.declared, &self.evidence);
         let has_replica_runs = results.runs_of(MACHINE.scenario(ScriptKind::Replicas as usize)).is_some();
         let upgrade_runs = results.runs_of(MACHINE.scenario(ScriptKind::Upgrade as usize));
+        if let Some(reason) = self.untested_request(results) {
+            return Some(reason);
+        }
         let reason = if upgrade_runs.is_some_and(|runs| runs.passed == 0 && runs.skipped > 0) {
             "the old build fails in every upgrade run"
         } else if let (Some(gap), 0) = (self.skip_reasons.values().next(), results.total_runs().passed) {
@@ -187,26 +190,39 @@ impl MachineDetails {
         )
     }
 
-    fn warnings(&self, results: &ComponentResults) -> impl Iterator<Item = String> {
+    fn live_snapshot_warning(&self, results: &ComponentResults) -> Option<String> {
         let is_ahead = self.evidence.runs_ahead > 0 && !self.declared.durable && results.failures.is_empty();
-        let live_snapshot = is_ahead.then(|| {
+        is_ahead.then(|| {
             format!(
                 "in {} a snapshot contained later entries than its index, so persist reads what apply changes; \
                  without a lock that is a data race, which this test cannot see",
                 pluralize(self.evidence.runs_ahead, "run")
             )
-        });
-        let ungated = self.ungated_failure.as_ref().map(|(seed, symptom)| {
-            format!(
-                "the old build fails under a leader with the new one ({symptom}), unless your service has a version \
-                 gate; see `{} why {} --seed {seed}`",
+        })
+    }
+
+    /// Returns what the runs leave undecided about an old build or durable files, which the user has asked to test.
+    fn untested_request(&self, results: &ComponentResults) -> Option<String> {
+        let runs_of = |kind: ScriptKind| results.runs_of(MACHINE.scenario(kind as usize));
+        if self.has_equal_builds && runs_of(ScriptKind::Upgrade).or(runs_of(ScriptKind::Rolling)).is_some() {
+            let reason = "`old_machine` is the same command as `machine`, so no upgrade is tested; name your previous release";
+            return Some(reason.to_owned());
+        }
+        if let Some((seed, symptom)) = &self.ungated_failure {
+            let scenario = ScriptKind::Rolling.name();
+            return Some(format!(
+                "the old build fails under a leader with the new one ({symptom}), as `{} why {scenario} --seed {seed}` \
+                 shows; declare `rolling_upgrades` and your version gate, or add \"{scenario}\" to the profile's `skip`",
                 results.command,
-                ScriptKind::Rolling.name()
-            )
-        });
-        let equal_builds = self.has_equal_builds.then(|| {
-            "`old_machine` is the same command as `machine`, so no upgrade is tested; name your previous release".to_owned()
-        });
-        live_snapshot.into_iter().chain(ungated).chain(equal_builds)
+            ));
+        }
+        let disk_runs = runs_of(ScriptKind::Disk)?;
+        let gap =
+            self.skip_reasons.get(&ScriptKind::Disk).filter(|_| disk_runs.skipped == disk_runs.wanted)?;
+        let scenario = ScriptKind::Disk.name();
+        Some(format!(
+            "not tested: {}; to accept that, add \"{scenario}\" to the profile's `skip`",
+            printable(gap)
+        ))
     }
 }

@@ -48,8 +48,14 @@ impl Details for StoreDetails {
     fn missing_evidence(&self, results: &ComponentResults) -> Option<String> {
         // A run continues after a known failure, unless that needs no fault. It has then opened one folder at most.
         let has_no_crashes = self.evidence.crash_states <= results.total_runs().known;
-        has_no_crashes
-            .then(|| "a known failure ended every run of the log store before its first crash".to_owned())
+        if has_no_crashes {
+            return Some(
+                "a known failure ended every run of the log store before its first crash".to_owned(),
+            );
+        }
+        let DiskMode { behaviour, setting, .. } =
+            disk_modes(self).find(|mode| mode.was_tested == Some(false))?;
+        Some(format!("the store can {behaviour}, but the Raft was not tested on such a disk; test {setting}"))
     }
 
     fn describe_evidence(&self) -> String {
@@ -136,31 +142,37 @@ fn size_text(Evidence { longest_log, largest_value, .. }: &Evidence) -> Option<S
     }
 }
 
+/// Something that the store has done, and that a simulated disk does only with a setting.
+struct DiskMode {
+    behaviour: &'static str,
+    setting: &'static str,
+    /// Whether the Raft ran with that setting. `None` if no Raft is tested.
+    was_tested: Option<bool>,
+}
+
+fn disk_modes(StoreDetails { evidence, cluster_disk, .. }: &StoreDetails) -> impl Iterator<Item = DiskMode> {
+    let partial = (evidence.partial_states > 0).then(|| DiskMode {
+        behaviour: "keep part of a write",
+        setting: "with `atomic_writes = false` under [assume]",
+        was_tested: cluster_disk.map(|disk| disk.partial_writes),
+    });
+    let reordered = (evidence.reordered_states > 0).then(|| DiskMode {
+        behaviour: "reorder unsynced writes",
+        setting: "without `ordered_writes` under [assume]",
+        was_tested: cluster_disk.map(|disk| disk.reordered_writes),
+    });
+    partial.into_iter().chain(reordered)
+}
+
 /// Says with which simulated disk a Raft must pass to be safe on this store.
 fn disk_mode_lines(details: &StoreDetails, is_whole: bool) -> Vec<(&'static str, String)> {
-    let StoreDetails { evidence, cluster_disk, .. } = details;
-    let modes = [
-        (
-            evidence.partial_states,
-            "keep part of a write",
-            "with `atomic_writes = false` under [assume]",
-            cluster_disk.map(|disk| disk.partial_writes),
-        ),
-        (
-            evidence.reordered_states,
-            "reorder unsynced writes",
-            "without `ordered_writes` under [assume]",
-            cluster_disk.map(|disk| disk.reordered_writes),
-        ),
-    ];
-    let line = |(_, behaviour, setting, was_tested)| match was_tested {
+    let line = |DiskMode { behaviour, setting, was_tested }| match was_tested {
         Some(true) => ("disk mode", format!("the store can {behaviour}, and the Raft ran {setting}")),
-        Some(false) => {
-            ("not tested", format!("the Raft on this store, which can {behaviour}; test {setting}"))
+        Some(false) | None => {
+            ("disk mode", format!("the store can {behaviour}, so your Raft must pass {setting}"))
         }
-        None => ("disk mode", format!("the store can {behaviour}, so your Raft must pass {setting}")),
     };
-    let mut lines = Vec::from_iter(modes.into_iter().filter(|(count, ..)| *count > 0).map(line));
+    let mut lines = Vec::from_iter(disk_modes(details).map(line));
     if lines.is_empty() && is_whole {
         lines.push((
             "disk mode",

@@ -41,7 +41,7 @@ pub trait Store: Sized {
     const COMPACTS_AFTER_OPEN: Option<bool> = None;
 
     /// Whether your node can compact up to a lower index than before, because a leader's snapshot has overtaken its own.
-    /// With `None`, a failure after such a compaction is only a warning.
+    /// Unless this is `Some(false)`, the store must ignore such a compaction.
     const LATE_COMPACTIONS: Option<bool> = None;
 
     /// The store's name in reports. The default is the name of the type.

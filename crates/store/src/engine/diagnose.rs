@@ -107,7 +107,7 @@ const DAMAGED_SYNCED_DATA: Diagnosis = (
 );
 const LATE_COMPACTION: Diagnosis = (
     "a compaction below the start of the log is not ignored",
-    "Declare `late_compactions` as true if your node sends one, or else as false.",
+    "Ignore it or, if your node never sends one, declare `late_compactions` false.",
 );
 const DECLARED_LATE_COMPACTION: Diagnosis =
     (LATE_COMPACTION.0, "Return at once, and leave the first index as it is.");
@@ -138,7 +138,8 @@ pub fn diagnose(host: &mut dyn Host, failure: &Failure, is_shrunk: bool) -> Opti
     } else if symptom == Symptom::FilesPileUp {
         Some(if has_restart { BLOCKED_CLEANUP } else { NO_CLEANUP })
     } else if failure.follows_late_compaction() {
-        Some(if failure.is_warning() { LATE_COMPACTION } else { DECLARED_LATE_COMPACTION })
+        let is_declared = session.history.declared.late_compactions.is_some();
+        Some(if is_declared { DECLARED_LATE_COMPACTION } else { LATE_COMPACTION })
     } else if failure.loses_only_loaded_data {
         Some(UNSYNCED_LOAD)
     } else if is_unexplained {

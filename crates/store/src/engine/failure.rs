@@ -50,10 +50,9 @@ impl Failure {
     /// Returns true if the failure does not fail the test.
     #[must_use]
     pub fn is_warning(&self) -> bool {
+        // No file system that was observed is as weak as POSIX allows, and a timer may delete the files later.
         self.model() == Model::Posix
-            || self.loses_only_loaded_data
             || self.violation.symptom == Symptom::FilesPileUp && self.needs_no_fault()
-            || self.follows_late_compaction() && self.session.history.declared.late_compactions.is_none()
     }
 
     /// Returns true if the only unusual event is a compaction with a lower index than an earlier one.

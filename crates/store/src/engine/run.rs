@@ -71,7 +71,7 @@ impl Explorer<'_> {
         if self.script.scenario == Scenario::Segments {
             return self.run_on_segments();
         }
-        // A failure after a late compaction may be only a warning, which must not cover a bug that needs none.
+        // A failure after a late compaction may be a known one, which must not cover a bug that needs none.
         if self.script.steps.contains(&Step::LateCompaction) {
             let steps = self.script.steps.clone();
             self.script.steps.retain(|step| *step != Step::LateCompaction);

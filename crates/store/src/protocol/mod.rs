@@ -74,7 +74,7 @@ pub struct Declarations {
     /// Whether a node compacts at startup if no entry follows its snapshot. By default, it does so only if the
     /// compaction was not synced.
     pub compacts_after_open: Option<bool>,
-    /// Whether a node can compact up to a lower index than before. By default, a failure after that is a warning.
+    /// Whether a node can compact up to a lower index than before. By default, it can.
     pub late_compactions: Option<bool>,
     /// What the store accepts, including what probing has found.
     pub limits: Limits,

@@ -70,9 +70,9 @@ fn old_state_is_migrated_and_a_follower_installs_many_snapshots() {
 
 #[test]
 #[ignore = "slow"]
-fn upgrade_from_the_same_command_gets_a_warning() {
-    let text = project("same", Some("same")).run(&["test", "--only", "upgrade"], 0);
-    assert_contains(&text, "warning: `old_machine` is the same command as `machine`");
+fn upgrade_from_the_same_command_is_incomplete() {
+    let text = project("same", Some("same")).run(&["test", "--only", "upgrade"], 3);
+    assert_contains(&text, "`old_machine` is the same command as `machine`");
 }
 
 #[test]
@@ -130,9 +130,9 @@ fn rolling_upgrade_fails_only_a_machine_with_a_version_gate() {
     let new_format = project("gated+new-format", Some(""));
     assert_found(&new_format, "rolling", "the old build misreads the new build's snapshot");
     assert_found(&new_format, "rolling", "the old build cannot use what the new build has stored");
-    let text = project("clears+ignores-gate", Some("")).run(&["test"], 0);
-    assert_contains(&text, "not tested: rolling upgrades");
-    assert_contains(&text, "warning: the old build fails under a leader with the new one");
+    let text = project("clears+ignores-gate", Some("")).run(&["test"], 3);
+    assert_contains(&text, "INCOMPLETE");
+    assert_contains(&text, "the old build fails under a leader with the new one");
 }
 
 #[test]

@@ -25,7 +25,7 @@ const DETECTIONS: [(&str, &str, u64, &str, &str, &str); 19] = [
     ("ignores-short-write", "full-disk", 2, "FAIL entries are lost after a full disk", "kill", "a failed or short write"),
     ("drops-corrupt-entries", "flipped-bit", 1, "FAIL entries are lost after a flipped bit", "", "corruption is not detected"),
     ("no-folder-fsync-after-compaction", "crash", 1, "WARN entries are lost under strict POSIX", "posix", "a creation, rename"),
-    ("loaded-data-not-synced", "second-crash", 8, "WARN vote is lost after a kill and a power", "order", "what is loaded after a kill"),
+    ("loaded-data-not-synced", "second-crash", 8, "FAIL vote is lost after a kill and a power", "order", "what is loaded after a kill"),
 ];
 
 #[test]

@@ -106,14 +106,12 @@ fn files_that_pile_up_fail_only_if_a_crash_is_the_reason() {
 
 #[test]
 #[ignore = "slow"]
-fn late_compaction_is_only_a_warning_unless_it_is_declared() {
-    for (store, has_warning) in [("segmented", false), ("segmented+lowers-start", true)] {
-        let output = Project::new(&format!("late-{store}"), store, 48).run(&["test", "--only", "cleanup"], 0);
-        assert_eq!(
-            output.contains("warning: request fails after a late compaction"),
-            has_warning,
-            "{output}"
-        );
+fn late_compaction_fails_a_store_that_declares_nothing() {
+    for (store, fails) in [("segmented", false), ("segmented+lowers-start", true)] {
+        let project = Project::new(&format!("late-{store}"), store, 48);
+        let output = project.run(&["test", "--only", "cleanup"], fails.into());
+        assert_eq!(output.contains("FAIL request fails after a late compaction"), fails, "{output}");
+        assert_eq!(output.contains("declare `late_compactions` false"), fails, "{output}");
     }
 }
 

@@ -125,18 +125,19 @@ fn results_are_equal_for_any_threads_and_shards() {
 #[test]
 fn report_names_the_disk_mode_for_the_raft() {
     let project = Project::new("mode", "wal", 6);
+    let store_only = [&CRASH_ONLY[..], &["-v"]].concat();
     let needed = "the store can keep part of a write, so your Raft must pass with `atomic_writes = false`";
-    assert_contains(&project.run(&CRASH_ONLY, 0), needed);
-    let both = ["test", "--only", "store/crash", "--only", "first-leader", "--budget", "900000"];
+    assert_contains(&project.run(&store_only, 0), needed);
+    let both = ["test", "-v", "--only", "store/crash", "--only", "first-leader", "--budget", "900000"];
     project.set_store("wal", 200, "system = 'whitewater'");
     assert_contains(
-        &project.run(&both, 0),
-        "not tested: the Raft on this store, which can keep part of a write",
+        &project.run(&both, 3),
+        "the store can keep part of a write, but the Raft was not tested on such a disk",
     );
     project.set_store("wal", 200, "system = 'whitewater'\nassume.atomic_writes = false");
     assert_contains(&project.run(&both, 0), "and the Raft ran with `atomic_writes = false`");
     project.set_store("vote+write", 1, "");
-    assert_contains(&project.run(&CRASH_ONLY, 0), "the store kept only whole writes, in order");
+    assert_contains(&project.run(&store_only, 0), "the store kept only whole writes, in order");
 }
 
 #[test]

@@ -39,7 +39,7 @@ type Spec[S Store] struct {
 	// so only if that compaction was not synced.
 	CompactsAfterOpen Choice
 	// LateCompactions says whether the node can compact up to a lower index than before, because a leader's snapshot has
-	// overtaken its own. By default, a failure after such a compaction is only a warning.
+	// overtaken its own. Unless it is No, the store must ignore such a compaction.
 	LateCompactions Choice
 }
 

@@ -18,8 +18,8 @@ pub(super) fn retest(
     exemptions: &Exemptions,
 ) -> Retest<Example> {
     if capsule.script.needs_old_build() && worker.old.is_none() {
-        let verdict = RetestVerdict::Skipped(
-            "it tests an upgrade, and neither `--old-machine` nor `old_machine` is set".to_owned(),
+        let verdict = RetestVerdict::Inconclusive(
+            "it tests an upgrade; set `old_machine` or `--old-machine`, or delete it".to_owned(),
         );
         return Retest { verdict, runs: 0, causes: Vec::new() };
     }
@@ -39,7 +39,7 @@ pub(super) fn retest(
         Verdict::Passed => {
             RetestVerdict::Passed(format!("the saved steps pass in {}", pluralize(runs, "run")))
         }
-        Verdict::Skipped(gap) => RetestVerdict::Skipped(format!("not tested: {gap}")),
+        Verdict::Skipped(gap) => RetestVerdict::Inconclusive(format!("not tested: {gap}")),
         Verdict::Aborted(reason) => RetestVerdict::Aborted(reason.clone()),
         Verdict::OldBuildFailed(failure) => {
             RetestVerdict::Inconclusive(format!("the old build fails on its own: {}", symptom_name(failure)))

@@ -29,7 +29,7 @@ const MAX_CLOCK_RUNS: u64 = 8;
 const RUNS_PER_LONG_RUN: u64 = 200;
 const RUNS_PER_DISK_RUN: u64 = 8;
 
-/// Likewise for rolling upgrades. Without a version gate they can only warn, so there are fewer.
+/// Likewise for rolling upgrades. Without a version gate they cannot fail, so there are fewer.
 const RUNS_PER_ROLLING_RUN: u64 = 4;
 const RUNS_PER_UNGATED_RUN: u64 = 20;
 

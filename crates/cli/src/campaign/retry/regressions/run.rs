@@ -183,7 +183,6 @@ impl RegressionTarget<'_> {
             RetestVerdict::Known => {
                 with_status(RegressionStatus::Skipped, "its failure is a known failure".to_owned())
             }
-            RetestVerdict::Skipped(reason) => with_status(RegressionStatus::Skipped, reason),
             RetestVerdict::Inconclusive(reason) => with_status(RegressionStatus::Inconclusive, reason),
             RetestVerdict::Aborted(reason) => {
                 with_status(RegressionStatus::CannotRun, format!("cannot run: {reason}"))
