@@ -20,11 +20,19 @@ pub struct Cause {
     text: String,
 }
 
+/// Causes as a release may have stored them in a known failure, each with its present text.
+const REWORDED_PANICS: [(&str, &str); 1] = [(
+    "entries cannot start at index #; `from` must be between # and # for this log",
+    "it has entries from index #, which do not join what it has saved: a snapshot up to #, and a log up to #",
+)];
+
 impl Cause {
     /// Creates a failure signature for `property`. The text is collapsed to a single line.
     #[must_use]
     pub fn new(property: Property, text: &str) -> Self {
-        Self { property, text: to_single_line(text) }
+        let text = to_single_line(text);
+        let reworded = REWORDED_PANICS.iter().find(|(old, _)| property == Property::Panicked && text == *old);
+        Self { property, text: reworded.map_or(text, |(_, new)| (*new).to_owned()) }
     }
 
     /// The cause of a panic with this message. Numbers and directories are removed, because they differ
@@ -86,6 +94,13 @@ pub(crate) fn to_single_line(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn stored_cause_matches_its_reworded_panic() {
+        let stored = Cause::new(Property::Panicked, REWORDED_PANICS[0].0);
+        let message = "it has entries from index 9, which do not join what it has saved: a snapshot up to 0, and a log up to 4";
+        assert_eq!(stored, Cause::from_panic(message));
+    }
 
     #[test]
     fn panic_cause_ignores_numbers_and_directories() {

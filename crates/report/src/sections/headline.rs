@@ -1,6 +1,7 @@
 //! Formats the lines that every failure report has: the heading, the details of the violation, and
 //! the command that reproduces the failure.
 
+use crate::sections::kit_errors::kit_error_heading;
 use crate::subject::Subject;
 use crate::text::format::{format_number, printable};
 use crate::text::styled::{Style, StyledText, Wrap};
@@ -111,9 +112,11 @@ pub(crate) fn heading_for_details<'a>(
     property: Property,
     details: impl IntoIterator<Item = &'a String>,
 ) -> Option<String> {
-    let heading = details
-        .into_iter()
-        .find_map(|detail| specific_heading(detail).or_else(|| capacity_heading(detail)))?;
+    let heading = details.into_iter().find_map(|detail| {
+        specific_heading(detail)
+            .or_else(|| capacity_heading(detail))
+            .or_else(|| kit_error_heading(property, detail))
+    })?;
     Some(format!("{heading} ({})", property.name()))
 }
 

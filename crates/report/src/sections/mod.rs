@@ -9,6 +9,7 @@ pub mod explanation;
 pub mod failure;
 pub mod failure_groups;
 pub(crate) mod headline;
+mod kit_errors;
 pub(crate) mod measures;
 pub(crate) mod no_effect;
 pub(crate) mod preset;
