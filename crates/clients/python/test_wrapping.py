@@ -147,6 +147,13 @@ def main() -> None:
 
     check("wrapped", f"fuzz {snapshots} --no-shrink --seeds 10", 0)
     check("helped", f"fuzz {snapshots} --no-shrink --seeds 10", 0)
+    with tempfile.TemporaryDirectory() as folder:
+        # In a user's scenario, the first leader takes the program's own 3 to 6 seconds.
+        for bound, status in (("2s", 3), ("20s", 0)):
+            scenario = Path(folder, "own.json")
+            fields = '"version": 1, "name": "own", "nodes": 3, "run_for": "30s", "seed": 1, "seeds": "fixed"'
+            scenario.write_text(f'{{{fields}, "expect": [{{"leader_within": "{bound}"}}]}}', encoding="utf-8")
+            check("helped", f"run {scenario}", status)
     for bug in ("skips-command", "early-snapshot"):
         check(bug, f"fuzz {snapshots} --no-shrink --seeds 2", 1, "state_machine_safety")
 

@@ -1,8 +1,7 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
 pub use crate::baseline::file::{BaselineError, BaselineFile};
-pub use crate::baseline::rule::MIN_SEEDS as MIN_BASELINE_SEEDS;
-pub use crate::baseline::{BASELINE_SEEDS, Baseline, MAX_TIME_SCALE, takes_part_in_baseline};
+pub use crate::baseline::{BASELINE_SEEDS, Baseline, MAX_TIME_SCALE, Pace, takes_part_in_baseline};
 pub use crate::comparison::{COMPARED_MEASURES, Comparison, SeedGroups, Variant};
 pub use crate::histories::history_import::initial::judge_history;
 pub use crate::html::recorded::record_for;

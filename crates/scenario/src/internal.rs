@@ -11,8 +11,8 @@ pub use crate::model::action::node_names::{NodeNames, NodeReference, TargetField
 pub use crate::model::action::traffic::ClientMessage;
 pub use crate::model::annotations::{
     DecodedAction, DecodedEntry, PlanSettings, action_of, allows_stale_reads, capacity_of, chaos_actions,
-    client_settings_of, composes_faults, described_timeline, has_partial_writes, message_trigger_of,
-    node_names_of, restart_options_mut, timeline_actions, timeline_entries,
+    client_settings_of, composes_faults, described_timeline, has_partial_writes, measures_something,
+    message_trigger_of, node_names_of, restart_options_mut, timeline_actions, timeline_entries,
 };
 pub use crate::model::capacity::{CapacityMeasure, CapacityPlan};
 pub use crate::model::claims::{Claim, claims_of, retain_claims};

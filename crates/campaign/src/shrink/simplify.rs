@@ -20,8 +20,6 @@ const HEARTBEAT_INTERVALS: [Nanos; 3] = [5_000 * MS, 1_000 * MS, 200 * MS];
 const TIME_SCALE_EIGHTHS: [Nanos; 4] = [1, 2, 4, 6];
 
 /// The timeouts of a scenario that sets none.
-const DEFAULT_TIMING: Timing =
-    Timing { election_timeout_min: 150 * MS, election_timeout_max: 300 * MS, heartbeat: 50 * MS };
 
 impl Shrinker<'_> {
     /// Applies all simplifications until none helps any more.
@@ -233,18 +231,23 @@ type PlanVariation = Box<dyn Fn(&Plan) -> Plan>;
 /// Returns functions that each restore one setting of a plan: the original seed, the default election
 /// timeouts, the default heartbeat interval, and the default delays. They should be tried in that order.
 pub(super) fn default_setting_restorers(seed: u64, is_stall: bool) -> [PlanVariation; 4] {
-    // Keep the timing of a stalled run, because unusual timeouts may be what causes the stall.
-    let with_timing = move |plan: &Plan, timing| Plan {
-        timing: if is_stall { plan.timing } else { timing },
-        ..plan.clone()
+    // Keep the timing of a stalled run, because unusual timeouts may be what causes the stall. In real time, the
+    // timing is the program's own.
+    let with_timing = move |plan: &Plan, timing| {
+        let real_time = plan.timing.real_time;
+        let keeps_timing = is_stall || real_time == Some(true);
+        Plan {
+            timing: if keeps_timing { plan.timing } else { Timing { real_time, ..timing } },
+            ..plan.clone()
+        }
     };
     [
         Box::new(move |plan| Plan { seed, ..plan.clone() }),
         Box::new(move |plan| {
-            with_timing(plan, Timing { heartbeat: plan.timing.heartbeat, ..DEFAULT_TIMING })
+            with_timing(plan, Timing { heartbeat: plan.timing.heartbeat, ..Timing::DEFAULT })
         }),
         Box::new(move |plan| {
-            with_timing(plan, Timing { heartbeat: DEFAULT_TIMING.heartbeat, ..plan.timing })
+            with_timing(plan, Timing { heartbeat: Timing::DEFAULT.heartbeat, ..plan.timing })
         }),
         Box::new(|plan| with_constant_delays(plan, MS, MS / 10, plan.disk.crash_leaves)),
     ]

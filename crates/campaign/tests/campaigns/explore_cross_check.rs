@@ -31,8 +31,12 @@ fn scripted_plan(search: &Search) -> Plan {
     let mut plan = Scenario::parse("quiet", text).expect("it is a scenario").plan(1);
     plan.disk.crash_leaves = CrashMode::Nothing;
     let timeout = 600 * SECOND;
-    let timing =
-        Timing { election_timeout_min: timeout, election_timeout_max: timeout, heartbeat: 60 * SECOND };
+    let timing = Timing {
+        election_timeout_min: timeout,
+        election_timeout_max: timeout,
+        heartbeat: 60 * SECOND,
+        real_time: None,
+    };
     Plan { nodes: search.plan.nodes, system: search.plan.system.clone(), timing, ..plan }
 }
 

@@ -34,9 +34,9 @@ pub(crate) struct OverrideArgs {
     /// The project file, whose values the options above override
     #[arg(skip)]
     pub(crate) project: Option<Box<Project>>,
-    /// The factor for the durations of the suite's baseline scenarios, if not that of the project's baseline
+    /// How the suite's baseline scenarios are timed, if not as in the project's baseline
     #[arg(skip)]
-    pub(crate) time_scale: Option<u64>,
+    pub(crate) pace: Option<whitewater_report::internal::Pace>,
 }
 
 impl OverrideArgs {

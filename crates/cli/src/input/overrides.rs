@@ -4,6 +4,7 @@ use crate::args::OverrideArgs;
 use crate::error::CliError;
 use crate::files::names::resolve_name_in;
 use crate::input::baseline::BaselineSlot;
+use crate::input::clock::{clock_settings, outdated_kit_reason};
 use crate::input::project::{ProjectAdaptation, required_features};
 use crate::input::selection::select_system;
 use crate::project::Project;
@@ -11,7 +12,9 @@ use crate::suite;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use whitewater_report::internal::Pace;
 use whitewater_scenario::internal::{ScenarioExt, parse_setting, with_source};
+use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 use whitewater_scenario::scenario::setting::{Setting, takes_text};
 use whitewater_scenario::scenario::{Diagnostic, Scenario, Severity, top_level_fields};
 use whitewater_systems::SystemEntry;
@@ -77,22 +80,24 @@ impl ScenarioOverrides {
     pub(super) fn suite_scenario_text(&self, name: &str) -> Option<Result<String, String>> {
         let mut text = suite::adapted_text(name, &self.selected_system, uses_default_config(&self.args))?;
         if suite::is_baseline_scenario(name) {
-            text = text.and_then(|text| Ok(suite::stretch_schedule(&text, self.time_scale()?)));
+            text = text
+                .and_then(|text| Ok(suite::baseline::at_pace(&text, self.pace()?, &self.selected_system)));
         }
         let has_preset = self.args.settings.iter().any(|setting| setting.starts_with("preset="));
         Some(text.map(|text| if has_preset { suite::adapt_to_preset(&text) } else { text }))
     }
 
-    /// Every command takes the scale from the project's baseline, so that it repeats the runs of `test`.
-    fn time_scale(&self) -> Result<u64, String> {
-        let Some(project) = self.args.project.as_ref().filter(|_| self.args.time_scale.is_none()) else {
-            return Ok(self.args.time_scale.unwrap_or(1));
+    /// Every command takes the pace from the project's baseline, so that it repeats the runs of `test`.
+    fn pace(&self) -> Result<Pace, String> {
+        const UNRECORDED: Pace = Pace { time_scale: 1, clock_scale: None };
+        let Some(project) = self.args.project.as_ref().filter(|_| self.args.pace.is_none()) else {
+            return Ok(self.args.pace.unwrap_or(UNRECORDED));
         };
         let slot = BaselineSlot::new(project, self.selected_system.name);
         let baseline = slot.read().map_err(|_| {
             format!("this scenario needs {}, which is unreadable; `test` says why", slot.file.display())
         })?;
-        Ok(baseline.map_or(1, |baseline| baseline.time_scale()))
+        Ok(baseline.map_or(UNRECORDED, |baseline| baseline.pace()))
     }
 
     /// Parses a scenario with all overrides applied. Also returns the reason to skip the scenario, if
@@ -104,7 +109,7 @@ impl ScenarioOverrides {
         is_built_in: bool,
     ) -> Result<(Scenario, Option<String>), Vec<Diagnostic>> {
         let adaptation = self.project_changes(file, text, is_built_in)?;
-        let settings = match &adaptation {
+        let mut settings = match &adaptation {
             None => self.settings_without_project(text, is_built_in && !suite::has_scenario(file)),
             Some(adaptation) => {
                 let project_settings =
@@ -115,7 +120,18 @@ impl ScenarioOverrides {
         };
         let mut scenario = Scenario::parse_with(file, text, &settings)?;
         if let Some(switch) = self.system_switch(&scenario) {
-            scenario = Scenario::parse_with(file, text, &[&[switch], &settings[..]].concat())?;
+            settings.insert(0, switch);
+            scenario = Scenario::parse_with(file, text, &settings)?;
+        }
+        let system =
+            self.args.system.clone().unwrap_or_else(|| scenario.system_configs().swap_remove(0).name);
+        let mut kit_reason = None;
+        if system == EXTERNAL_SYSTEM {
+            kit_reason = outdated_kit_reason(&scenario, is_built_in);
+            let clock_settings = clock_settings(&scenario, is_built_in);
+            if !clock_settings.is_empty() {
+                scenario = Scenario::parse_with(file, text, &[settings, clock_settings].concat())?;
+            }
         }
         let adaptation =
             adaptation.filter(|_| scenario.system_configs()[0].name == self.selected_system.name);
@@ -123,7 +139,7 @@ impl ScenarioOverrides {
         if adaptation.is_none() && self.args.system.is_none() {
             exemptions.project = None;
         }
-        let skip_reason = adaptation.and_then(|adaptation| adaptation.skip_reason(&scenario));
+        let skip_reason = adaptation.and_then(|adaptation| adaptation.skip_reason(&scenario)).or(kit_reason);
         let program = self.args.project.as_ref().and_then(|project| project.program.clone());
         let scenario = with_source(scenario, (!is_built_in).then_some(text), &self.args.settings);
         Ok((exemptions.apply_to_scenario(scenario).with_project_program(program), skip_reason))

@@ -87,19 +87,6 @@ pub(crate) fn adapt_to_preset(text: &str) -> String {
     format!("{scenario_json:#}\n")
 }
 
-/// Gives a slow system more time in an adapted scenario. The network and the disks stay as fast, because a system may
-/// time out its calls long before it starts an election.
-pub(crate) fn stretch_schedule(text: &str, factor: u64) -> String {
-    let mut fields: Map<String, Value> =
-        serde_json::from_str(text).expect("an adapted scenario is plain JSON");
-    for name in ["run_for", "clients", "timeline", "chaos"] {
-        if let Some(field) = fields.get_mut(name) {
-            stretch_durations(field, factor);
-        }
-    }
-    format!("{:#}\n", Value::Object(fields))
-}
-
 /// Replaces the trigger "two leaders exist", which may never fire: with CheckQuorum, a leader may step down before its
 /// successor is elected.
 fn wait_for_one_leader(scenario_json: &mut Value) {
@@ -133,7 +120,7 @@ fn isolate_instead_of_crashing(scenario_json: &mut Value) {
 }
 
 /// Multiplies every duration and range that is written in milliseconds.
-fn stretch_durations(json: &mut Value, factor: u64) {
+pub(super) fn stretch_durations(json: &mut Value, factor: u64) {
     match json {
         Value::String(text) => {
             let stretch =

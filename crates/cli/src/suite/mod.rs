@@ -11,7 +11,7 @@ mod coverage;
 pub(crate) mod features;
 mod probe;
 
-pub(crate) use adapt::{adapt_to_preset, adapted_options, stretch_schedule};
+pub(crate) use adapt::{adapt_to_preset, adapted_options};
 pub(crate) use baseline::BASELINE_SCENARIOS;
 pub(crate) use catalog::{SUITE_SCENARIOS, SuiteScenario};
 pub(crate) use probe::FeatureProbe;
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
     use serde_json::Value;
     use whitewater_campaign::support::unsupported_parts;
-    use whitewater_report::internal::SUITE_VERSION;
+    use whitewater_report::internal::{Pace, SUITE_VERSION};
     use whitewater_scenario::internal::{source_digest, with_source};
     use whitewater_scenario::plan::EXTERNAL_SYSTEM;
     use whitewater_scenario::scenario::Scenario;
@@ -128,8 +128,10 @@ mod tests {
         }
         for scenario in BASELINE_SCENARIOS {
             let text = default_text(&scenario.qualified_name()).unwrap();
-            let [before, after] = [1, 10]
-                .map(|factor| serde_json::from_str::<Value>(&stretch_schedule(&text, factor)).unwrap());
+            let [before, after] = [1, 10].map(|time_scale| {
+                let text = baseline::at_pace(&text, Pace { time_scale, clock_scale: None }, &SYSTEMS[0]);
+                serde_json::from_str::<Value>(&text).unwrap()
+            });
             for field in ["run_for", "clients", "timeline", "chaos"] {
                 let tenfold =
                     |time: &String| if time == "0ms" { time.clone() } else { time.replace("ms", "0ms") };

@@ -1,5 +1,7 @@
 package whitewater
 
+import "time"
+
 // Config holds the optional settings of RunWith. Use field names in its literals: it may gain fields.
 type Config struct {
 	// Waivers are the protocol invariants that the algorithm breaks by design.
@@ -39,8 +41,10 @@ type Config struct {
 	// UnsupportedChanges are the membership changes that Whitewater must not request.
 	UnsupportedChanges []Change
 	// TimeScale, from 1 to 1,000,000, makes the nodes' clocks run that many times as fast, for a library that
-	// counts in seconds. With 20, the default heartbeat is one second.
+	// counts in seconds. With 20, the default heartbeat is one second. Only built-in scenarios are scaled.
 	TimeScale uint64
+	// OwnTimeout returns the max election timeout of nodes that scale their own clocks, unless Start.RealTime is set.
+	OwnTimeout func() time.Duration
 	// Hibernates is true if an idle leader may stop sending while a follower is behind.
 	Hibernates bool
 	// FlowControl is true if followers must catch up over slow links. Otherwise, a failed capacity check is only a note.
@@ -160,6 +164,9 @@ func (c *Config) declare(hello *line) {
 	}
 	if c.TimeScale > 0 {
 		hello.number("time_scale", c.TimeScale)
+	}
+	if c.OwnTimeout != nil {
+		hello.truth("fits_clock", true)
 	}
 	if c.InterleaveRuns && !c.SlowSteps {
 		hello.truth("compiled", true)

@@ -107,6 +107,8 @@ type Start struct {
 	Heartbeat time.Duration
 	// ElectionTimeout is the min and max timeout that SetElectionTimer picks from.
 	ElectionTimeout [2]time.Duration
+	// RealTime is true if a program with Config.OwnTimeout must not scale the node's clock.
+	RealTime bool
 	// Luck is the node's random seed, unchanged by restarts. Use no other randomness.
 	Luck    uint64
 	Options map[string]uint64

@@ -106,6 +106,8 @@ func (r *reader) setting(start *Start, name []byte) {
 		r.open('[')
 		start.ElectionTimeout = [2]time.Duration{time.Duration(r.number()), time.Duration(r.number())}
 		r.more(']')
+	case "real_time":
+		start.RealTime = r.skip()[0] == 't'
 	case "luck":
 		start.Luck = r.number()
 	case "options":

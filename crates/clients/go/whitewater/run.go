@@ -157,6 +157,8 @@ func (c *cluster) answered(text []byte) (answer []byte) {
 		if c.config.NewRunInSlot != nil {
 			c.config.NewRunInSlot(c.event.slot)
 		}
+	case "own_timeout":
+		c.answer.number("max_election_timeout", uint64(c.config.OwnTimeout()))
 	case "stacks":
 		c.stacks()
 	default:

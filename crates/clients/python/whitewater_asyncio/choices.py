@@ -20,9 +20,9 @@ _REST_PER_DELAY = 5
 
 
 class Choices:
-    def __init__(self, seed: str, options: Mapping[str, int], max_election_timeout: float) -> None:
+    def __init__(self, seed: str, options: Mapping[str, int], delay_basis: float) -> None:
         self._seed = seed
-        self._timeout = max_election_timeout
+        self._delay_basis = delay_basis
         # Each has a generator of its own, so that turning one off shifts neither the others nor the Raft's draws.
         self._generators: dict[str, random.Random | None] = {name: None for name in CHOICES if options.get(name, 1)}
         self._rests_until: dict[str, float] = {}
@@ -44,6 +44,6 @@ class Choices:
         """Returns a short time in seconds, or 0."""
         if now < self._rests_until.get(name, 0) or not self.happens(name, probability):
             return 0
-        delay = self.draw(name) * _MAX_DELAY * self._timeout
+        delay = self.draw(name) * _MAX_DELAY * self._delay_basis
         self._rests_until[name] = now + _REST_PER_DELAY * delay
         return delay

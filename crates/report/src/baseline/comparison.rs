@@ -1,8 +1,8 @@
 //! Compares the results of a suite with a baseline.
 
-use crate::baseline::rule::{MIN_SEEDS, is_clearly_higher, median};
+use crate::baseline::rule::{MIN_SEEDS, can_tell_apart, is_clearly_higher, median};
 use crate::baseline::{
-    Baseline, RecordedScenario, describe_options, setup_checksum, takes_part_in_baseline, values_with_seeds,
+    Baseline, RecordedScenario, is_suite_scenario, takes_part_in_baseline, values_with_seeds,
 };
 use crate::sections::measures::format_short;
 use crate::subject::{Subject, shell_quote};
@@ -12,18 +12,20 @@ use whitewater_campaign::fuzz::CauseCounts;
 use whitewater_campaign::internal::action_effects;
 use whitewater_campaign::summary::Summary;
 use whitewater_scenario::internal::{
-    CapacityMeasure, MeasureName, Quantity, RunMeasure, ScenarioExt, Statistic, client_settings_of,
+    CapacityMeasure, MeasureName, Quantity, RunMeasure, Statistic, client_settings_of,
 };
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::Plan;
-use whitewater_scenario::scenario::Seeds;
+
+/// A measure has appeared or vanished if it has a value in this many times as many seeds on one side. A smaller difference
+/// may be due to other seeds.
+const PRESENCE_FACTOR: usize = 3;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct BaselineComparison {
-    /// The scenarios of which at least one statistic was compared.
-    pub(crate) scenarios: BTreeSet<String>,
-    pub(crate) statistic_count: u64,
-    /// The largest change is last.
+    /// Each statistic that was compared, with its scenario.
+    pub(crate) compared: Vec<(String, Statistic)>,
+    /// The main change is last.
     pub(crate) worse: Vec<Change>,
     pub(crate) better: Vec<Change>,
     pub(crate) gaps: Vec<(String, Gap)>,
@@ -44,50 +46,107 @@ pub(crate) struct Change {
 /// Why a scenario, or a part of it, was not compared.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Gap {
+    /// `--only` or `skip` leaves it out.
+    LeftOut,
+    KnownFailure {
+        ended: u64,
+        runs: u64,
+    },
     NotRecorded,
     NotRun,
+    NoLongerTakesPart,
     Changed,
-    OptionsChanged { before: String, now: String },
-    FixedSeed,
-    Variants,
+    ScaledClock,
     TooFewSeeds,
-    EndedEarly { ended: u64, runs: u64 },
+    EndedEarly {
+        ended: u64,
+        runs: u64,
+    },
     MeasureNotRecorded(MeasureName),
     NotMeasured(MeasureName),
-    TooFewValues { measure: MeasureName, before: usize, now: usize },
+    TooFewValues {
+        measure: MeasureName,
+        before: usize,
+        now: usize,
+    },
+}
+
+impl Gap {
+    /// `None` if it concerns the whole scenario.
+    pub(crate) fn measure(&self) -> Option<MeasureName> {
+        let (Self::MeasureNotRecorded(measure)
+        | Self::NotMeasured(measure)
+        | Self::TooFewValues { measure, .. }) = self
+        else {
+            return None;
+        };
+        Some(*measure)
+    }
 }
 
 impl BaselineComparison {
-    /// If `is_filtered`, the user has chosen which scenarios run, so the others are no gaps.
+    /// `left_out` has the recorded scenarios that the user's filter or profile does not select.
     pub(crate) fn new(
         baseline: &Baseline,
         results: &[(&Subject, &Summary)],
         causes: &CauseCounts,
-        is_filtered: bool,
+        left_out: &[String],
     ) -> Self {
         let mut comparison = Self::default();
-        let mut not_run = BTreeSet::from_iter(baseline.scenarios.keys().filter(|_| !is_filtered));
-        for &(subject, summary) in results {
-            let recorded = baseline.scenarios.get(&subject.name);
-            if summary.totals.runs == 0 || recorded.is_none() && !takes_part_in_baseline(subject) {
-                continue;
-            }
+        let mut not_run = BTreeSet::from_iter(baseline.scenarios.keys());
+        for &(subject, summary) in results.iter().filter(|(_, summary)| summary.totals.runs > 0) {
             not_run.remove(&subject.name);
-            if !subject.scenario.variants().is_empty() {
-                comparison.add_gap(&subject.name, Gap::Variants);
-            }
-            match comparable(recorded, subject, summary) {
-                Ok(recorded) => comparison.compare_scenario(recorded, subject, summary, causes),
-                Err(gap) => comparison.add_gap(&subject.name, gap),
+            match (baseline.scenarios.get(&subject.name), takes_part_in_baseline(subject)) {
+                (Some(recorded), true) => match find_gap(recorded, subject, summary, causes) {
+                    None => comparison.compare_scenario(recorded, subject, summary),
+                    Some(gap) => comparison.add_gap(&subject.name, gap),
+                },
+                // The first release also recorded the one value of a fixed seed.
+                (Some(recorded), false) if recorded.has_enough_values() => {
+                    comparison.add_gap(&subject.name, Gap::NoLongerTakesPart);
+                }
+                (None, true) if baseline.should_have(subject) => {
+                    comparison.add_gap(&subject.name, Gap::NotRecorded)
+                }
+                (Some(_), false) | (None, _) => {}
             }
         }
         for name in not_run {
-            comparison.add_gap(name, Gap::NotRun);
+            comparison.add_gap(name, if left_out.contains(name) { Gap::LeftOut } else { Gap::NotRun });
         }
-        for changes in [&mut comparison.worse, &mut comparison.better] {
-            changes.sort_by(|a, b| a.size().total_cmp(&b.size()));
-        }
+        comparison.sort_changes();
         comparison
+    }
+
+    /// What gets worse if `results` replace the values of `baseline`, even in a scenario that has changed.
+    pub(crate) fn worse_than(baseline: &Baseline, results: &[(&Subject, &Summary)]) -> Vec<Change> {
+        let mut comparison = Self::default();
+        for &(subject, summary) in results {
+            let Some(recorded) = baseline.scenarios.get(&subject.name) else { continue };
+            comparison.compare_scenario(recorded, subject, summary);
+            // The suite lowers its load for a slower system, which changes the rates and the counts.
+            if is_suite_scenario(subject) && !recorded.has_setup_of(subject) {
+                comparison.worse.retain(|change| {
+                    change.scenario != subject.name || change.statistic.measure.quantity() == Quantity::Time
+                });
+            }
+        }
+        comparison.sort_changes();
+        comparison.worse
+    }
+
+    /// The scenarios of which at least one statistic was compared.
+    pub(crate) fn scenarios(&self) -> BTreeSet<String> {
+        self.compared.iter().map(|(scenario, _)| scenario.clone()).collect()
+    }
+
+    fn sort_changes(&mut self) {
+        for changes in [&mut self.worse, &mut self.better] {
+            // A slower failover explains the longer outages and latencies, which may have grown by more.
+            let is_failover =
+                |change: &Change| change.statistic.measure == MeasureName::Basic(Measure::FailoverTime);
+            changes.sort_by(|a, b| is_failover(a).cmp(&is_failover(b)).then(a.size().total_cmp(&b.size())));
+        }
     }
 
     fn add_gap(&mut self, scenario: &str, gap: Gap) {
@@ -98,40 +157,32 @@ impl BaselineComparison {
         }
     }
 
-    fn compare_scenario(
-        &mut self,
-        recorded: &RecordedScenario,
-        subject: &Subject,
-        summary: &Summary,
-        causes: &CauseCounts,
-    ) {
-        let runs = summary.totals.runs;
-        let complete_runs =
-            action_effects(causes, &subject.scenario).map_or(runs, |effects| effects.complete_runs);
-        if complete_runs < runs {
-            self.add_gap(&subject.name, Gap::EndedEarly { ended: runs - complete_runs, runs });
-        }
-        if complete_runs < MIN_SEEDS {
-            return;
-        }
+    fn compare_scenario(&mut self, recorded: &RecordedScenario, subject: &Subject, summary: &Summary) {
         let mut current = values_with_seeds(summary);
         for (&statistic, before) in &recorded.measures {
             let measure = statistic.measure;
-            match current.remove(&statistic) {
-                None => self.add_gap(&subject.name, Gap::NotMeasured(measure)),
-                // Such as the failovers of a cluster that keeps its leader.
-                Some(now) if now.is_empty() && before.is_empty() => {}
-                Some(now) if (now.len().min(before.len()) as u64) < MIN_SEEDS => {
-                    self.add_gap(
-                        &subject.name,
-                        Gap::TooFewValues { measure, before: before.len(), now: now.len() },
-                    );
-                }
-                Some(now) => self.compare_statistic(subject, statistic, before, &now),
+            let Some(now) = current.remove(&statistic) else {
+                self.add_gap(&subject.name, Gap::NotMeasured(measure));
+                continue;
+            };
+            if can_tell_apart(before.len(), now.len()) {
+                self.compare_statistic(subject, statistic, before, &now);
+            }
+            // A measure that few seeds have on both sides, such as the failover time of a stable cluster, cannot be
+            // recorded either.
+            let fewer = before.len().min(now.len());
+            let more = before.len().max(now.len());
+            if more as u64 >= MIN_SEEDS && more > PRESENCE_FACTOR * fewer {
+                self.add_gap(
+                    &subject.name,
+                    Gap::TooFewValues { measure, before: before.len(), now: now.len() },
+                );
             }
         }
-        for statistic in current.into_keys() {
-            self.add_gap(&subject.name, Gap::MeasureNotRecorded(statistic.measure));
+        for (statistic, values) in current {
+            if values.len() as u64 >= MIN_SEEDS && !is_suite_scenario(subject) {
+                self.add_gap(&subject.name, Gap::MeasureNotRecorded(statistic.measure));
+            }
         }
     }
 
@@ -142,8 +193,7 @@ impl BaselineComparison {
         before: &[u64],
         runs: &[(u64, u64)],
     ) {
-        self.scenarios.insert(subject.name.clone());
-        self.statistic_count += 1;
+        self.compared.push((subject.name.clone(), statistic));
         let (now, seed) = median(runs);
         let values = Vec::from_iter(runs.iter().map(|(value, _)| *value));
         let plan = subject.scenario.plan(seed);
@@ -159,25 +209,43 @@ impl BaselineComparison {
     }
 }
 
-fn comparable<'a>(
-    recorded: Option<&'a RecordedScenario>,
+impl Baseline {
+    /// Returns false for a scenario that only a newer release runs: one of its suite, or a variant.
+    fn should_have(&self, subject: &Subject) -> bool {
+        let base = subject.name.rsplit_once(" (").and_then(|(base_name, _)| self.scenarios.get(base_name));
+        !is_suite_scenario(subject) && base.is_none_or(|base| base.setup.is_some())
+    }
+}
+
+impl RecordedScenario {
+    fn has_enough_values(&self) -> bool {
+        self.measures.values().any(|values| values.len() as u64 >= MIN_SEEDS)
+    }
+}
+
+/// Why no measure of the scenario can be compared, if that is so.
+fn find_gap(
+    recorded: &RecordedScenario,
     subject: &Subject,
     summary: &Summary,
-) -> Result<&'a RecordedScenario, Gap> {
-    // One run cannot tell a regression from a shifted schedule.
-    if matches!(subject.scenario.seeds(), Seeds::Fixed(_)) {
-        return Err(Gap::FixedSeed);
-    }
-    let recorded = recorded.ok_or(Gap::NotRecorded)?;
-    let options = describe_options(subject);
-    if recorded.options != options {
-        Err(Gap::OptionsChanged { before: recorded.options.clone(), now: options })
-    } else if recorded.checksum != setup_checksum(subject) {
-        Err(Gap::Changed)
-    } else if summary.totals.runs < MIN_SEEDS {
-        Err(Gap::TooFewSeeds)
+    causes: &CauseCounts,
+) -> Option<Gap> {
+    let runs = summary.totals.runs;
+    let complete_runs =
+        action_effects(causes, &subject.scenario).map_or(runs, |effects| effects.complete_runs);
+    let ended = runs - complete_runs;
+    if recorded.had_scaled_clock(subject) {
+        Some(Gap::ScaledClock)
+    } else if !recorded.has_setup_of(subject) {
+        Some(Gap::Changed)
+    } else if runs < MIN_SEEDS {
+        Some(Gap::TooFewSeeds)
+    } else if complete_runs >= MIN_SEEDS {
+        None
+    } else if summary.held == runs {
+        Some(Gap::KnownFailure { ended, runs })
     } else {
-        Ok(recorded)
+        Some(Gap::EndedEarly { ended, runs })
     }
 }
 

@@ -4,64 +4,70 @@
 //! |---|---|
 //! | this one | what is recorded of a scenario |
 //! | `file` | `whitewater-baseline.json` |
+//! | `setup` | whether a scenario is still the one that was recorded |
 //! | `rule` | when one set of values is clearly worse than another |
 //! | `comparison` | what has changed in each scenario, and what could not be compared |
 
 pub(crate) mod comparison;
 pub(crate) mod file;
 pub(crate) mod rule;
+mod setup;
 mod unique_keys;
 
-use crate::encoding::checksum::checksum;
+use crate::baseline::setup::{setup_checksum, text_checksum};
 use crate::sections::measures::format_short;
 use crate::subject::{Subject, describe_option_ranges, option_ranges};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use std::collections::BTreeMap;
+use std::num::NonZeroU64;
 use whitewater_campaign::summary::Summary;
 use whitewater_scenario::internal::{
-    CapacityMeasure, MeasureName, Measurements, Quantity, Statistic, capacity_of, client_settings_of,
-    parse_measure_value,
+    CapacityMeasure, MeasureName, Measurements, Quantity, Statistic, measures_something, parse_measure_value,
 };
 use whitewater_scenario::measure::Measure;
+use whitewater_scenario::scenario::Seeds;
 
-/// A baseline has so many seeds of each scenario, and is compared with at most as many.
+/// The number of seeds of each scenario that a baseline records, and that a test compares.
 pub const BASELINE_SEEDS: u64 = 20;
 
-/// Longer scenarios would cost too much.
-pub const MAX_TIME_SCALE: u64 = 10;
+/// The suite's scenarios then last for days.
+pub const MAX_TIME_SCALE: u64 = 10_000;
 
-/// The fields of a scenario that do not affect what a run measures.
-const DESCRIPTIVE_FIELDS: [&str; 10] = [
-    "$schema",
-    "about",
-    "name",
-    "seed",
-    "measure",
-    "expect",
-    "min_runs",
-    "variants",
-    "waivers",
-    "known_failures",
-];
+/// What the names of the suite's scenarios for a baseline begin with.
+const SUITE_PREFIX: &str = "suite/baseline-";
 
 /// The recorded measures of one system.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Baseline {
-    /// The factor by which the suite's scenarios are stretched for this system. If it were measured anew for each
-    /// test, a slower failover would change the scenarios, instead of failing them.
+    /// See [`Pace`].
     #[serde(deserialize_with = "file::read_time_scale")]
     time_scale: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    clock_scale: Option<NonZeroU64>,
     scenarios: BTreeMap<String, RecordedScenario>,
+}
+
+/// How the suite's scenarios are timed for a system. If that were decided anew for each test, a slower failover would
+/// change the scenarios, instead of failing them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Pace {
+    /// The factor by which their schedules are stretched.
+    pub time_scale: u64,
+    /// The factor by which the rest of the suite sped up the system's clock at the recording. These scenarios run in real
+    /// time instead. `None` if they were recorded on the scaled clock, and so must still run on it.
+    pub clock_scale: Option<NonZeroU64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct RecordedScenario {
-    /// Covers the scenario with all settings applied, and so its options too.
+    /// Covers the scenario's text. With a `setup`, that of a scenario of the suite is the text before any fitting.
     checksum: String,
-    /// Tells the reader of a changed checksum whether the options are the reason.
+    /// Covers its load and its faults. The first release stored none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    setup: Option<String>,
+    /// The options that the system had.
     options: String,
     /// One value for each seed, in ascending order.
     #[serde(with = "file::values")]
@@ -71,24 +77,50 @@ struct RecordedScenario {
 impl Baseline {
     /// A baseline without scenarios.
     #[must_use]
-    pub fn new(time_scale: u64) -> Self {
+    pub fn new(Pace { time_scale, clock_scale }: Pace) -> Self {
         assert!((1..=MAX_TIME_SCALE).contains(&time_scale), "the time scale is {time_scale}");
-        Self { time_scale, scenarios: BTreeMap::new() }
+        Self { time_scale, clock_scale, scenarios: BTreeMap::new() }
     }
 
-    /// The factor for the durations of the suite's scenarios.
+    /// How the suite's scenarios were timed.
     #[must_use]
-    pub fn time_scale(&self) -> u64 {
-        self.time_scale
+    pub fn pace(&self) -> Pace {
+        Pace { time_scale: self.time_scale, clock_scale: self.clock_scale }
     }
 
-    /// Adds the results of a scenario that [takes part](takes_part_in_baseline), in place of earlier ones.
-    pub fn record(&mut self, subject: &Subject, summary: &Summary) {
+    /// The names of the recorded scenarios.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.scenarios.keys().map(String::as_str)
+    }
+
+    /// Drops the scenarios that the suite has changed or removed since the recording. `suite_text` gives the text of one
+    /// that it has.
+    pub fn drop_outdated(&mut self, suite_text: impl Fn(&str) -> Option<&'static str>) {
+        self.scenarios.retain(|name, recorded| {
+            let is_current = |text| recorded.setup.is_none() || recorded.checksum == text_checksum(text);
+            !name.starts_with(SUITE_PREFIX) || suite_text(name).is_some_and(is_current)
+        });
+    }
+
+    /// Takes over the scenarios of `other` that `is_kept` selects. Those of the suite need the same pace.
+    pub fn keep_from(&mut self, other: &Self, is_kept: impl Fn(&str) -> bool) {
+        let has_same_pace = self.pace() == other.pace();
+        for (name, recorded) in &other.scenarios {
+            if is_kept(name) && (has_same_pace || !name.starts_with(SUITE_PREFIX)) {
+                self.scenarios.insert(name.clone(), recorded.clone());
+            }
+        }
+    }
+
+    /// Adds the results of a scenario that [takes part](takes_part_in_baseline), in place of earlier ones. `suite_text` is
+    /// its text in the suite, if it is from there.
+    pub fn record(&mut self, subject: &Subject, summary: &Summary, suite_text: Option<&str>) {
         let without_seeds = |(statistic, runs): (Statistic, Vec<(u64, u64)>)| {
             (statistic, runs.into_iter().map(|(value, _)| value).collect())
         };
         let recorded = RecordedScenario {
-            checksum: setup_checksum(subject),
+            checksum: text_checksum(suite_text.unwrap_or(subject.scenario.text())),
+            setup: Some(setup_checksum(subject)),
             options: describe_options(subject),
             measures: values_with_seeds(summary).into_iter().map(without_seeds).collect(),
         };
@@ -97,42 +129,19 @@ impl Baseline {
 }
 
 /// Returns true for the suite's scenarios that are made for a baseline, and for the user's own that measure something.
-/// The suite's other scenarios draw their faults at random, so their measures are mostly noise.
+/// The suite's other scenarios draw their faults at random, so their measures are mostly noise. One run with a fixed seed
+/// cannot tell a regression from a shifted schedule.
 #[must_use]
 pub fn takes_part_in_baseline(subject: &Subject) -> bool {
-    match subject.scenario.name().strip_prefix("suite-").filter(|_| subject.file.starts_with("suite/")) {
-        Some(name) => name.starts_with("baseline-"),
-        None => {
-            let plan = subject.scenario.plan(subject.seeds.first());
-            !plan.measures.is_empty()
-                || !client_settings_of(&plan).measures.is_empty()
-                || capacity_of(&plan).is_some_and(|capacity| !capacity.measures.is_empty())
-        }
+    if is_suite_scenario(subject) {
+        return subject.file.starts_with(SUITE_PREFIX);
     }
+    matches!(subject.scenario.seeds(), Seeds::Free(_))
+        && measures_something(&subject.scenario.plan(subject.seeds.first()))
 }
 
-fn setup_checksum(subject: &Subject) -> String {
-    let mut json: Value =
-        serde_json::from_str(subject.scenario.text()).expect("a scenario's text is plain JSON");
-    let fields = json.as_object_mut().expect("a scenario is an object");
-    fields.retain(|name, _| !DESCRIPTIVE_FIELDS.contains(&name.as_str()));
-    for entry in fields.get_mut("timeline").and_then(Value::as_array_mut).into_iter().flatten() {
-        if let Some(entry) = entry.as_object_mut() {
-            entry.remove("note");
-        }
-    }
-    spell_out_numbers(&mut json);
-    checksum(&json)
-}
-
-/// The checksum of a document tells only whole numbers apart.
-fn spell_out_numbers(json: &mut Value) {
-    match json {
-        Value::Number(number) => *json = number.as_f64().unwrap_or_default().to_string().into(),
-        Value::Array(items) => items.iter_mut().for_each(spell_out_numbers),
-        Value::Object(fields) => fields.values_mut().for_each(spell_out_numbers),
-        Value::Null | Value::Bool(_) | Value::String(_) => {}
-    }
+fn is_suite_scenario(subject: &Subject) -> bool {
+    subject.scenario.name().starts_with("suite-") && subject.file.starts_with("suite/")
 }
 
 fn describe_options(subject: &Subject) -> String {

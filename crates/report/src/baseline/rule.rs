@@ -10,11 +10,21 @@ pub(crate) const MIN_FACTOR: f64 = 1.5;
 const ERROR_RATE: f64 = 1e-4;
 
 /// With fewer values on each side, not even a complete separation passes the rank test.
-pub const MIN_SEEDS: u64 = 8;
+pub(crate) const MIN_SEEDS: u64 = 8;
 
 /// The middle one of sorted values, or the upper of the two.
 pub(crate) fn median<T: Copy>(sorted: &[T]) -> T {
     sorted[sorted.len() / 2]
+}
+
+/// Returns true if sets of these sizes pass the rank test when they are completely separated.
+pub(super) fn can_tell_apart(count: usize, other_count: usize) -> bool {
+    split_count(count, other_count) * ERROR_RATE >= 1.0
+}
+
+/// The number of ways to divide a pool into sets of these sizes.
+fn split_count(count: usize, other_count: usize) -> f64 {
+    (1..=count).map(|size| (other_count + size) as f64 / size as f64).product()
 }
 
 /// Both sets are sorted. `ceiling` gives the highest true value that a measured one can stand for.
@@ -43,8 +53,7 @@ fn chance_of_ranking_so_high(values: &[u64], others: &[u64]) -> f64 {
             }
         }
     }
-    let all_ways: f64 = (1..=values.len()).map(|size| (others.len() + size) as f64 / size as f64).product();
-    ways[values.len()].iter().sum::<u64>() as f64 / all_ways
+    ways[values.len()].iter().sum::<u64>() as f64 / split_count(values.len(), others.len())
 }
 
 #[cfg(test)]
@@ -86,6 +95,10 @@ mod tests {
     fn min_seeds_is_the_fewest_that_can_show_a_difference() {
         let is_seen = |count| is_clearly_higher(&vec![1; count as usize], &vec![0; count as usize], identity);
         assert!(is_seen(MIN_SEEDS) && !is_seen(MIN_SEEDS - 1));
+        for (count, other_count) in (1..=20).flat_map(|count| (1..=20).map(move |other| (count, other))) {
+            let is_seen = is_clearly_higher(&vec![1; count], &vec![0; other_count], identity);
+            assert_eq!(can_tell_apart(count, other_count), is_seen, "{count} {other_count}");
+        }
     }
 
     #[test]

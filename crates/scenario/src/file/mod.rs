@@ -107,6 +107,9 @@ pub(crate) struct ScenarioFile {
     /// The heartbeat interval. Default: 50ms.
     #[serde(default = "default_heartbeat")]
     pub(crate) heartbeat: MaybeRandom<DurationSpec>,
+    /// Whether a program that can scale its clock runs in its own seconds, with its own timeouts. Default: `true`, but
+    /// `false` in a built-in scenario, in a capsule, and with a fixed seed that expects `violates`.
+    pub(crate) real_time: Option<bool>,
     /// Message latency, loss, duplication and reordering.
     #[serde(default)]
     pub(crate) network: NetworkSpec,

@@ -38,7 +38,7 @@ impl Preset {
 
     /// Says what to change if the product cannot be configured with these timeouts.
     pub(crate) fn refusal(self, timing: &Timing) -> Option<&'static str> {
-        let Timing { election_timeout_min: min, election_timeout_max: max, heartbeat } = *timing;
+        let Timing { election_timeout_min: min, election_timeout_max: max, heartbeat, .. } = *timing;
         Some(match self {
             Self::Etcd if min < heartbeat.saturating_mul(5) => {
                 "etcd refuses an election timeout of less than five heartbeats; lower `heartbeat` or raise `election_timeout`"

@@ -162,6 +162,7 @@ impl ScenarioFile {
             election_timeout_min: sampler.sample(&path.item(0), min).0,
             election_timeout_max: sampler.sample(&path.item(1), max).0,
             heartbeat: sampler.sample(&root_path.field("heartbeat"), &self.heartbeat).0,
+            real_time: self.real_time,
         }
     }
 }

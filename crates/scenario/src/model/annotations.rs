@@ -147,6 +147,14 @@ pub fn client_settings_of(plan: &Plan) -> ClientSettings {
     settings
 }
 
+/// Returns true if the plan records a measure, as it does for each bound.
+#[must_use]
+pub fn measures_something(plan: &Plan) -> bool {
+    !plan.measures.is_empty()
+        || !client_settings_of(plan).measures.is_empty()
+        || capacity_of(plan).is_some_and(|capacity| !capacity.measures.is_empty())
+}
+
 /// Returns false if the end of a fault also ends the similar faults of its nodes (`compose_faults`).
 #[must_use]
 pub fn composes_faults(plan: &Plan) -> bool {

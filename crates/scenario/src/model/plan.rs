@@ -16,6 +16,7 @@ use crate::predicate::Predicate;
 use crate::random::distribution::Distribution;
 use crate::random::draws::Chance;
 use std::collections::BTreeMap;
+use std::fmt;
 use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Nanos, Term};
@@ -144,7 +145,7 @@ pub const EXTERNAL_SYSTEM: &str = "program";
 pub const MEMBERS_OPTION: &str = "members";
 
 /// The timeouts of the cluster, in nanoseconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Timing {
     /// The shortest election timeout.
     pub election_timeout_min: Nanos,
@@ -152,6 +153,32 @@ pub struct Timing {
     pub election_timeout_max: Nanos,
     /// The heartbeat interval.
     pub heartbeat: Nanos,
+    /// Whether a program that can scale its clock leaves it unscaled. `None` runs like `Some(false)`, but is not saved.
+    pub real_time: Option<bool>,
+}
+
+impl Timing {
+    /// The timeouts of a scenario that sets none.
+    pub const DEFAULT: Self = Self {
+        election_timeout_min: 150_000_000,
+        election_timeout_max: 300_000_000,
+        heartbeat: 50_000_000,
+        real_time: None,
+    };
+}
+
+// Checkpoints hash this text, so it leaves out a `real_time` that is not set.
+impl fmt::Debug for Timing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut fields = f.debug_struct("Timing");
+        fields.field("election_timeout_min", &self.election_timeout_min);
+        fields.field("election_timeout_max", &self.election_timeout_max);
+        fields.field("heartbeat", &self.heartbeat);
+        if let Some(real_time) = &self.real_time {
+            fields.field("real_time", real_time);
+        }
+        fields.finish()
+    }
 }
 
 /// The latency and fault probabilities of a network link.

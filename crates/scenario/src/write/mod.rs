@@ -30,9 +30,6 @@ use whitewater_check::types::Nanos;
 /// The scenario file format version that this module writes.
 const FORMAT_VERSION: u64 = 1;
 
-const DEFAULT_TIMING: Timing =
-    Timing { election_timeout_min: 150_000_000, election_timeout_max: 300_000_000, heartbeat: 50_000_000 };
-
 /// The maximum number of trailing current-term log entries to list one by one in an initial state. If
 /// there are more, the file gives only their count.
 const MAX_LISTED_LOG_ENTRIES: usize = 20;
@@ -159,12 +156,17 @@ fn add_system_field(file_json: &mut Json, system: &SystemConfig) {
 
 fn add_timing_fields(file_json: &mut Json, timing: &Timing) {
     let election_timeout_range = |timing: &Timing| (timing.election_timeout_min, timing.election_timeout_max);
-    if election_timeout_range(timing) != election_timeout_range(&DEFAULT_TIMING) {
+    // In real time, the defaults are the program's own.
+    let is_real_time = timing.real_time == Some(true);
+    if is_real_time || election_timeout_range(timing) != election_timeout_range(&Timing::DEFAULT) {
         let (min, max) = election_timeout_range(timing);
         file_json.push_field("election_timeout", json_list([duration_to_json(min), duration_to_json(max)]));
     }
-    if timing.heartbeat != DEFAULT_TIMING.heartbeat {
+    if is_real_time || timing.heartbeat != Timing::DEFAULT.heartbeat {
         file_json.push_field("heartbeat", duration_to_json(timing.heartbeat));
+    }
+    if let Some(real_time) = timing.real_time {
+        file_json.push_field("real_time", Json::Scalar(real_time.to_string()));
     }
 }
 

@@ -190,7 +190,7 @@ impl Environment {
             responses: Slab::default(),
             clients: Clients::default(),
             keys: KeyGenerator::new(0),
-            timing: Timing { election_timeout_min: 0, election_timeout_max: 0, heartbeat: 0 },
+            timing: Timing::DEFAULT,
             sync_latency: Distribution::constant(0),
             mean_latency_cache: OnceLock::new(),
             crash_mode: CrashMode::Some,

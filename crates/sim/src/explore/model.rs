@@ -17,6 +17,7 @@ const NEVER_FIRING_TIMING: Timing = Timing {
     election_timeout_min: 600_000 * MILLISECOND,
     election_timeout_max: 600_000 * MILLISECOND,
     heartbeat: 60_000 * MILLISECOND,
+    real_time: None,
 };
 
 pub(super) const ALL_MESSAGES: MessageFilter =

@@ -405,7 +405,7 @@ mod tests {
 
     #[test]
     fn election_timeouts_vary_and_stay_within_bounds() {
-        let timing = Timing { election_timeout_min: 150, election_timeout_max: 300, heartbeat: 50 };
+        let timing = Timing { election_timeout_min: 150, election_timeout_max: 300, ..Timing::DEFAULT };
         let mut process = Process::new(NodeId(0), &KeyGenerator::new(3));
         let mut draw_timeout = |term, role| process.draw_election_timeout(term, role, &timing);
         let timeouts: Vec<Nanos> = (0..100).map(|_| draw_timeout(1, Role::Follower)).collect();

@@ -5,7 +5,7 @@
 
 use crate::program::errors::{MAX_QUOTE_CHARS, fail_step, parse_response, sanitize_line};
 use crate::program::fast::write_event;
-use crate::program::protocol::{Hello, Line, Stacks};
+use crate::program::protocol::{Hello, Line, OwnTimeout, Stacks};
 use crate::program::stored::RunStore;
 use std::cell::{Cell, RefCell};
 use std::sync::OnceLock;
@@ -207,6 +207,13 @@ pub(super) fn request_stacks(node: u8) -> Result<Vec<String>, String> {
     let Stacks { stacks } = parse_response(&link.response)?;
     THREAD_CONNECTION.set(Some(link));
     Ok(stacks)
+}
+
+/// Asks a process of its own for the Raft's max election timeout.
+pub(super) fn request_own_timeout(program: &RegisteredProgram) -> Result<OwnTimeout, String> {
+    let (mut link, _) = ProcessConnection::connect(&program.start_process)?;
+    link.round_trip(&Line::OwnTimeout {})?;
+    parse_response(&link.response)
 }
 
 /// Takes this thread's connection to the program, or starts a new process if there is none.

@@ -49,6 +49,7 @@ pub use crate::program::link::{
     pause_at_next_event,
 };
 pub use crate::program::protocol::schema;
+pub use crate::program::time_scale::{own_max_election_timeout, scales_clock};
 
 /// The system name by which scenario files refer to the external program.
 pub const NAME: &str = EXTERNAL_SYSTEM;
@@ -150,7 +151,7 @@ impl ExternalProgram {
         store: &RunStore,
         effects: &Effects<'_, ProgramNode>,
     ) -> Start<'a> {
-        let (node, time_scale) = (start_state.node, TimeScale::of(self.hello));
+        let (node, time_scale) = (start_state.node, TimeScale::of(self.hello, effects.is_real_time()));
         let index_offset = Index::from(self.hello.index_offset);
         let Snapshot { last_index, last_term, state } = start_state.snapshot;
         // The program refers to a snapshot by the name it chose in `capture`, which is stored with the snapshot.
@@ -170,6 +171,7 @@ impl ExternalProgram {
             heartbeat: time_scale.to_program(start_state.heartbeat),
             election_timeout: <[_; 2]>::from(start_state.election_timeout)
                 .map(|time| time_scale.to_program(time)),
+            real_time: self.hello.fits_clock && effects.is_real_time(),
             luck: start_state.luck >> SEED_DROPPED_BITS,
             options: &self.options,
             term: start_state.hard_state.term,
@@ -242,7 +244,8 @@ impl System for ExternalProgram {
                 Membership::default()
             }
         });
-        let mut server = ProgramNode::new(&start_state, members, self.hello);
+        let time_scale = TimeScale::of(self.hello, effects.is_real_time());
+        let mut server = ProgramNode::new(&start_state, members, self.hello, time_scale);
         let extra_durable_state = String::from_utf8_lossy(effects.kept()).into_owned();
         let start_event =
             with_run_store(|store| self.start_event(&start_state, &extra_durable_state, store, effects));

@@ -24,6 +24,8 @@ pub(super) enum Line<'a> {
     Stacks {
         node: u8,
     },
+    /// Asks for the Raft's own max election timeout, outside any run. Sent only if `hello` declares `fits_clock`.
+    OwnTimeout {},
     Start(Start<'a>),
     Timer {
         node: u8,
@@ -134,6 +136,9 @@ pub(super) struct Start<'a> {
     pub(super) voters: u8,
     pub(super) heartbeat: Nanos,
     pub(super) election_timeout: [Nanos; 2],
+    /// Whether the node's clock must not be scaled. Sent only if true, and if `hello` declares `fits_clock`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) real_time: bool,
     /// The node's random seed. Unchanged by restarts.
     pub(super) luck: u64,
     pub(super) options: &'a BTreeMap<String, u64>,
@@ -284,9 +289,12 @@ pub(super) struct Hello {
     /// The kinds of membership change that the program cannot make.
     #[serde(default)]
     pub(super) unsupported_changes: Vec<ChangeKind>,
-    /// How many times as fast as the simulator's the program's clock runs.
+    /// How many times as fast as the simulator's the program's clock runs, unless the scenario is in real time.
     #[schemars(range(min = 1, max = 1_000_000))]
     pub(super) time_scale: Option<u64>,
+    /// Whether the program scales its nodes' clocks by itself, to fit the Raft's timeouts to those of `start`.
+    #[serde(default)]
+    pub(super) fits_clock: bool,
     /// Whether the program is compiled. `test` then gives it a larger budget.
     #[serde(default)]
     pub(super) compiled: bool,
@@ -318,6 +326,13 @@ pub(super) struct Hello {
 #[serde(deny_unknown_fields)]
 pub(super) struct Stacks {
     pub(super) stacks: Vec<String>,
+}
+
+/// The response to `own_timeout`.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct OwnTimeout {
+    pub(super) max_election_timeout: Nanos,
 }
 
 /// A kind of membership change that a program may lack.
@@ -527,6 +542,7 @@ enum AnyLine<'a> {
     AnswerToHello(Hello),
     Answer(Answer<'a>),
     Stacks(Stacks),
+    OwnTimeout(OwnTimeout),
 }
 
 /// Returns the JSON Schema for one line of the protocol, which is an event or a response.
@@ -564,6 +580,7 @@ mod tests {
             voters: 3,
             heartbeat: 50_000_000,
             election_timeout: [150_000_000, 300_000_000],
+            real_time: false,
             luck: 7,
             options: &BTreeMap::new(),
             term: 0,

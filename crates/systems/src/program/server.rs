@@ -161,6 +161,7 @@ impl ProgramNode {
         start_state: &StartState<'_>,
         members: Option<Membership>,
         hello: &'static Hello,
+        time_scale: TimeScale,
     ) -> Self {
         Self {
             node: start_state.node,
@@ -183,7 +184,7 @@ impl ProgramNode {
             node_count: start_state.voters,
             hello,
             index_offset: IndexOffset(hello.index_offset.into()),
-            time_scale: TimeScale::of(hello),
+            time_scale,
             no_op_tracker: hello.skips_no_ops.then(NoOpTracker::default),
         }
     }
@@ -415,10 +416,11 @@ impl ProgramNode {
             self.snapshot_index_and_term.0 + 1 + self.log.len() as Index,
         );
         if !(first_index..=next_index).contains(&from) {
-            let [from, first_index, next_index] =
-                [from, first_index, next_index].map(|index| index.saturating_add(self.index_offset.0));
+            let [from, snapshot_index, last_index] = [from, first_index - 1, next_index - 1]
+                .map(|index| index.saturating_add(self.index_offset.0));
             fail_step(format!(
-                "entries cannot start at index {from}; `from` must be between {first_index} and {next_index} for this log"
+                "it has entries from index {from}, which do not join what it has saved: a snapshot up to {snapshot_index}, \
+                 and a log up to {last_index}"
             ));
         }
         self.log.truncate((from - first_index) as usize);

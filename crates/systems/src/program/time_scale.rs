@@ -1,19 +1,48 @@
-//! Converts times for a program whose clock runs faster than the simulator's, as it declares with `time_scale`.
+//! The clock of a program that scales it: by the `time_scale` that it declares, or by itself with `fits_clock`.
 
+use crate::program::link::{REGISTERED_PROGRAM, request_own_timeout};
 use crate::program::protocol::Hello;
+use std::sync::OnceLock;
 use whitewater_check::types::Nanos;
+use whitewater_scenario::plan::Timing;
 
 pub(super) const MAX_TIME_SCALE: u64 = 1_000_000;
 
 /// Many languages have only signed integers.
 const MAX_PROGRAM_TIME: Nanos = i64::MAX as Nanos;
 
+/// The max election timeouts that a scenario can have, up to a day.
+const OWN_TIMEOUT_RANGE_MS: (u64, u64) = (2, 24 * 3_600_000);
+
+/// Returns true if there is a program, and it scales its clock unless a scenario is in real time.
+#[must_use]
+pub fn scales_clock() -> bool {
+    REGISTERED_PROGRAM
+        .get()
+        .is_some_and(|program| program.hello.fits_clock || program.hello.time_scale > Some(1))
+}
+
+/// What a scenario's default max election timeout is on the program's scaled clock.
+#[must_use]
+pub fn own_max_election_timeout() -> Nanos {
+    static TIMEOUT: OnceLock<Nanos> = OnceLock::new();
+    let default = Timing::DEFAULT.election_timeout_max;
+    let Some(program) = REGISTERED_PROGRAM.get() else { return default };
+    *TIMEOUT.get_or_init(|| {
+        // A kit runs the Raft to find out. If that crashes or hangs, so will the first run, which can explain it.
+        let answer = program.hello.fits_clock.then(|| request_own_timeout(program).ok()).flatten();
+        let scaled_default = TimeScale::of(&program.hello, false).to_program(default);
+        let timeout = answer.map_or(scaled_default, |answer| answer.max_election_timeout);
+        timeout.div_ceil(1_000_000).clamp(OWN_TIMEOUT_RANGE_MS.0, OWN_TIMEOUT_RANGE_MS.1) * 1_000_000
+    })
+}
+
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TimeScale(u64);
 
 impl TimeScale {
-    pub(super) fn of(hello: &Hello) -> Self {
-        Self(hello.time_scale.unwrap_or(1))
+    pub(super) fn of(hello: &Hello, is_real_time: bool) -> Self {
+        Self(hello.time_scale.filter(|_| !is_real_time).unwrap_or(1))
     }
 
     pub(super) fn to_program(self, time: Nanos) -> Nanos {

@@ -9,7 +9,7 @@ use whitewater_scenario::internal::KNOWN_OPTIONS;
 use whitewater_scenario::scenario::schema;
 
 /// The beginnings of the names that are not generated, each with the reason.
-const EXCLUDED: [(&[&str], &str); 6] = [
+const EXCLUDED: [(&[&str], &str); 7] = [
     (
         &["Scenario.found", "Scenario.scenario_digest", "Found.", "ShrunkFrom."],
         "only Whitewater writes a capsule's record of its failure",
@@ -19,6 +19,7 @@ const EXCLUDED: [(&[&str], &str); 6] = [
         "they would hide findings",
     ),
     (&["Scenario.compose_faults"], "it lets the faults of old capsules end early"),
+    (&["Scenario.real_time"], "it affects only an external program"),
     (&["Property."], "a correct Raft violates no property, so two names stand for all"),
     (&["System.bug", "option.honest_"], "the oracles need a correct Raft"),
     (&["Unit."], "any unit gives a histogram, and only seconds suit the generated buckets"),

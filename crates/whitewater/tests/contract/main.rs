@@ -221,7 +221,7 @@ fn script_plan(script: NodeScript, actions: &[(u64, Action, Option<u64>)]) -> Pl
             options: BTreeMap::from([("script".to_owned(), script_index)]),
             bug: None,
         },
-        timing: Timing { election_timeout_min: 150 * MS, election_timeout_max: 300 * MS, heartbeat: 50 * MS },
+        timing: Timing::DEFAULT,
         network: NetworkPlan {
             all: LinkPlan::reliable(Distribution::constant(10 * MS)),
             links: Vec::new(),

@@ -1,6 +1,7 @@
 //! Relates a capsule (saved failing run) to the scenario that it came from.
 
 use whitewater_campaign::fuzz::Job;
+use whitewater_check::property::Property;
 use whitewater_scenario::internal::{
     Claim, ClientRetries, PlanSettings, capacity_of, claims_of, client_settings_of, composes_faults,
     has_partial_writes, preset_of, retain_claims, source_digest, with_source,
@@ -66,6 +67,11 @@ pub(super) fn plan_for_retry(capsule: &Scenario, scenario_job: &Job) -> Plan {
 pub(super) fn judge_as_scenario(plan: &mut Plan, capsule: &Scenario, scenario_job: &Job) {
     let current = plan_for_original_seed(capsule, scenario_job);
     let Some(failure) = capsule.recorded_failure() else { return };
+    let is_real_time = [plan.timing, current.timing].iter().all(|timing| timing.real_time == Some(true));
+    if is_real_time && failure.property == Property::Progress {
+        // The timeouts are the Raft's own, and a change of them may be the fix.
+        plan.timing = current.timing;
+    }
     if failure.is_unmet_expectation() {
         // With a fixed seed, a known failure would accept a max or a min that fails the scenario. But only a fixed seed
         // can miss a percentile or a `sometimes` by itself.

@@ -6,10 +6,13 @@ use crate::campaign::retry::rerun::rerun;
 use crate::error::CliError;
 use crate::input::baseline::BaselineSlot;
 use crate::input::batches::{PreparedScenario, prepare_scenarios};
+use crate::input::clock::clock_scale;
 use crate::input::load::load_text;
 use crate::input::overrides::ScenarioOverrides;
+use crate::input::systems::select_system;
 use crate::output::eprint;
-use crate::suite::baseline::{EXPECTED_FAILOVER, FAILOVER_PROBE};
+use crate::suite::baseline::{EXPECTED_FAILOVER, FAILOVER_PROBE, at_pace, original_text};
+use std::num::NonZeroU64;
 use std::slice;
 use std::sync::atomic::AtomicBool;
 use whitewater_campaign::fuzz::FuzzOptions;
@@ -17,23 +20,26 @@ use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
 use whitewater_report::format::{pluralize, printable};
 use whitewater_report::internal::{
-    BASELINE_SEEDS, Baseline, MAX_TIME_SCALE, MIN_BASELINE_SEEDS, SuiteExt, takes_part_in_baseline,
+    BASELINE_SEEDS, Baseline, MAX_TIME_SCALE, Pace, SuiteExt, takes_part_in_baseline,
 };
 use whitewater_report::test_report::{Suite, TestReport};
 use whitewater_scenario::measure::Measure;
+use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 use whitewater_sim::run::Settings;
 use whitewater_systems::SystemEntry;
 
 /// Enough for a median that one split vote does not move.
 const FAILOVER_PROBE_SEEDS: u64 = 7;
 
+/// Longer schedules would cost too much, unless the system's heartbeats are as much slower.
+const MAX_STRETCH_PER_CLOCK_SCALE: u64 = 10;
+
 /// What a test does about the baseline of its system.
 pub(super) enum BaselineUse {
     /// There is none. The file may have those of other systems.
     Absent(Option<BaselineSlot>),
     Compare(Baseline),
-    /// The results are added to this baseline, which then replaces the one in the file.
-    Record(BaselineSlot, Baseline),
+    Record(BaselineSlot, Pace),
 }
 
 impl BaselineUse {
@@ -42,7 +48,7 @@ impl BaselineUse {
         test_args: &TestArgs,
         global_args: &GlobalArgs,
         system: Option<&SystemEntry>,
-        measure_time_scale: impl FnOnce() -> Result<u64, CliError>,
+        measure_pace: impl FnOnce() -> Result<Pace, CliError>,
     ) -> Result<Self, CliError> {
         let project_and_system = global_args.project.as_ref().zip(system.filter(|_| !test_args.regressions));
         let Some((project, system)) = project_and_system else {
@@ -53,39 +59,36 @@ impl BaselineUse {
             return Ok(Self::Absent(None));
         };
         let slot = BaselineSlot::new(project, system.name);
-        Ok(match (slot.read()?, test_args.record_baseline) {
+        let leaves_out_suite_scenario = |baseline: &Baseline| {
+            baseline.names().any(|name| original_text(name).is_some() && !test_args.selects(name))
+        };
+        Ok(match (slot.read()?.map(without_outdated_scenarios), test_args.record_baseline) {
             (None, false) => Self::Absent(Some(slot).filter(BaselineSlot::has_file)),
             (Some(baseline), false) => Self::Compare(baseline),
-            // The scenarios that are not selected keep their values, and so their scale.
-            (Some(baseline), true) if !test_args.only.is_empty() => Self::Record(slot, baseline),
-            (_, true) => Self::Record(slot, Baseline::new(measure_time_scale()?)),
+            // The scenarios that are not selected keep their values, and so their pace.
+            (Some(baseline), true) if leaves_out_suite_scenario(&baseline) => {
+                Self::Record(slot, baseline.pace())
+            }
+            (_, true) => Self::Record(slot, measure_pace()?),
         })
     }
 
     /// `None` if the baseline's scenarios do not run.
-    pub(super) fn time_scale(&self) -> Option<u64> {
+    pub(super) fn pace(&self) -> Option<Pace> {
         match self {
             Self::Absent(_) => None,
-            Self::Compare(baseline) | Self::Record(_, baseline) => Some(baseline.time_scale()),
+            Self::Compare(baseline) => Some(baseline.pace()),
+            Self::Record(_, pace) => Some(*pace),
         }
     }
 
-    /// The number of seeds for each scenario that takes part, if the budget allows `affordable_runs`.
-    pub(super) fn runs(&self, affordable_runs: u64) -> u64 {
-        match self {
-            Self::Absent(_) => 0,
-            Self::Compare(_) => affordable_runs,
-            // It is recorded rarely, and its size decides what every later test can show.
-            Self::Record(..) => BASELINE_SEEDS,
-        }
+    /// The number of seeds for each scenario that takes part. It ignores the budget, which must not change the result.
+    pub(super) fn runs(&self) -> u64 {
+        self.pace().map_or(0, |_| BASELINE_SEEDS)
     }
 
     /// Tells the user, before anything runs, if a recording would be of no use.
-    pub(super) fn check_recording(
-        &self,
-        rows: &[PreparedScenario<'_>],
-        affordable_runs: u64,
-    ) -> Result<(), CliError> {
+    pub(super) fn check_recording(&self, rows: &[PreparedScenario<'_>]) -> Result<(), CliError> {
         if !matches!(self, Self::Record(..)) {
             return Ok(());
         }
@@ -93,16 +96,10 @@ impl BaselineUse {
             return Err(CliError::usage("--record-baseline needs a scenario with measures")
                 .with_help("select one, as `--only baseline` does"));
         }
-        if affordable_runs < MIN_BASELINE_SEEDS {
-            eprint(format_args!(
-                "warning: a comparison needs {MIN_BASELINE_SEEDS} seeds of each scenario, but this budget allows \
-                 {affordable_runs}; compare with a larger --profile or --budget"
-            ));
-        }
         Ok(())
     }
 
-    pub(super) fn add_to(&self, suite: &mut Suite) {
+    pub(super) fn add_to(&self, suite: &mut Suite, is_left_out: impl Fn(&str) -> bool) {
         match self {
             Self::Absent(None) => {
                 suite.add_coverage_gap("performance against a baseline", "record one with --record-baseline");
@@ -114,14 +111,21 @@ impl BaselineUse {
                 ),
                 "record one with --record-baseline",
             ),
-            Self::Compare(baseline) => suite.compare_with(baseline.clone()),
+            Self::Compare(baseline) => {
+                let left_out = baseline.names().filter(|name| is_left_out(name)).map(str::to_owned).collect();
+                suite.compare_with(baseline.clone(), left_out);
+            }
             Self::Record(..) => {}
         }
     }
 
     /// Writes the baseline, if that was requested and the results are fit for it.
-    pub(super) fn save(self, report: &TestReport, is_filtered: bool) -> Result<(), CliError> {
-        let Self::Record(slot, baseline) = self else { return Ok(()) };
+    pub(super) fn save(
+        self,
+        report: &TestReport,
+        is_left_out: impl Fn(&str) -> bool,
+    ) -> Result<(), CliError> {
+        let Self::Record(slot, pace) = self else { return Ok(()) };
         let file = slot.file.display();
         let mut results = report.record.results();
         results.retain(|(subject, summary)| takes_part_in_baseline(subject) && summary.totals.runs > 0);
@@ -135,15 +139,27 @@ impl BaselineUse {
             eprint(format_args!(
                 "{file} was not written, because {name} failed; fix that, or list it as a known failure"
             ));
+        } else if results.iter().any(|(_, summary)| summary.totals.runs < BASELINE_SEEDS) {
+            let message =
+                format!("{file} was not written, because it needs {BASELINE_SEEDS} seeds of each scenario");
+            return Err(CliError::usage(message).with_help("record without --for and --shard"));
         } else {
+            let mut worse = Vec::new();
             slot.update(|stored| {
-                // The scenarios that were not selected keep their values, also those that were recorded meanwhile.
-                let mut baseline = stored.filter(|_| is_filtered).unwrap_or(baseline);
+                let mut baseline = Baseline::new(pace);
+                if let Some(stored) = stored.map(without_outdated_scenarios) {
+                    worse = report.describe_worse_than(&stored);
+                    // These keep their values, also those that were recorded meanwhile.
+                    baseline.keep_from(&stored, is_left_out);
+                }
                 for (subject, summary) in &results {
-                    baseline.record(subject, summary);
+                    baseline.record(subject, summary, original_text(&subject.file));
                 }
                 baseline
             })?;
+            for change in worse {
+                eprint(format_args!("Recorded a worse value: {change}"));
+            }
             eprint(format_args!(
                 "Recorded {} in {file}; commit it",
                 pluralize(results.len() as u64, "scenario")
@@ -153,17 +169,29 @@ impl BaselineUse {
     }
 }
 
+/// A scenario that a newer suite has changed needs no baseline yet, like one that it has added.
+fn without_outdated_scenarios(mut baseline: Baseline) -> Baseline {
+    baseline.drop_outdated(original_text);
+    baseline
+}
+
 /// Finds the factor by which the baseline's scenarios must be stretched. A system need not use the scenario's election
 /// timeouts, or may add a lease to them, so only its runs can tell.
-pub(super) fn measure_time_scale(
+pub(super) fn measure_pace(
     test_args: &TestArgs,
     program: &str,
     systems: &[SystemEntry],
     stop_flag: &AtomicBool,
-) -> Result<u64, CliError> {
+) -> Result<Pace, CliError> {
+    let system = select_system(&test_args.changes, systems)?;
+    let clock_scale = if system.name == EXTERNAL_SYSTEM { clock_scale() } else { 1 };
+    let pace_of = |time_scale: u64| Pace {
+        time_scale: time_scale.clamp(1, MAX_TIME_SCALE),
+        clock_scale: NonZeroU64::new(clock_scale),
+    };
     let probe = load_text(
         "failover-probe",
-        FAILOVER_PROBE,
+        &at_pace(FAILOVER_PROBE, pace_of(clock_scale), system),
         &ScenarioOverrides::from_args(&test_args.changes, systems)?,
     )?;
     let command_options = test_args.changes.command_options(program);
@@ -180,5 +208,6 @@ pub(super) fn measure_time_scale(
     let results = rerun(&build_jobs(&rows, &test_args.folder.report_dir), options, stop_flag);
     let failover =
         results.first().and_then(|result| result.summary.measures.get(&Measure::FailoverTime)?.quantile(50));
-    Ok(failover.unwrap_or(0).div_ceil(EXPECTED_FAILOVER).clamp(1, MAX_TIME_SCALE))
+    let stretch = failover.map_or(clock_scale, |failover| failover.div_ceil(EXPECTED_FAILOVER));
+    Ok(pace_of(stretch.min(MAX_STRETCH_PER_CLOCK_SCALE * clock_scale)))
 }

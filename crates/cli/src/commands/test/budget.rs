@@ -8,7 +8,6 @@ use crate::project::{Project, TestProfile};
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_components::internal::{ComponentKind, Target, kinds};
-use whitewater_report::internal::BASELINE_SEEDS;
 use whitewater_scenario::internal::{Claim, ScenarioExt, client_settings_of};
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Expect};
 use whitewater_scenario::scenario::Scenario;
@@ -34,9 +33,6 @@ const PROFILE_BUDGET_FACTORS: [(&str, u64); 3] = [("default", 1), ("ci", 10), ("
 /// The user's own scenarios share an extra step budget, equal to the built-in suite's budget
 /// divided by this value.
 const PROJECT_BUDGET_DIVISOR: u64 = 4;
-
-/// So do the scenarios of a baseline.
-const BASELINE_BUDGET_DIVISOR: u64 = 5;
 
 /// The estimated number of steps per node and simulated second in a user-written scenario.
 const STEPS_PER_NODE_SECOND: u64 = 200;
@@ -154,10 +150,11 @@ impl TestBudget {
         self.seeds_for(runs.max(if has_metric_bounds { MIN_SEEDS_FOR_STATISTICS } else { 1 }))
     }
 
-    /// Returns the number of seeds for each scenario of a baseline, if one seed of all takes `steps_per_seed` steps.
-    pub(super) fn baseline_runs(&self, steps_per_seed: u64) -> u64 {
-        self.runs_within_budget_share(steps_per_seed.max(1), 1, BASELINE_BUDGET_DIVISOR)
-            .clamp(1, BASELINE_SEEDS)
+    /// Returns true if the profile's `skip` has this scenario, or the one of which it is a variant.
+    pub(super) fn skips(&self, name: &str) -> bool {
+        let base_name = name.rsplit_once(" (").map(|(base_name, _)| base_name);
+        let names = [Some(name), name.strip_prefix("suite/"), base_name];
+        self.skipped_scenarios.iter().any(|skipped_name| names.contains(&Some(skipped_name)))
     }
 
     /// Returns the first `runs` seeds, of which there must be at least one.

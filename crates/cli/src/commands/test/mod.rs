@@ -14,7 +14,7 @@ use crate::campaign::engine::{Campaign, fuzz_options};
 use crate::campaign::part::Part;
 use crate::campaign::retry::regressions::{RegressionTarget, save_regressions};
 use crate::campaign::scope::{Scope, names_raft, reject_cluster_options};
-use crate::commands::test::baseline::{BaselineUse, measure_time_scale};
+use crate::commands::test::baseline::{BaselineUse, measure_pace};
 use crate::commands::test::budget::TestBudget;
 use crate::commands::test::known_failures::record_known_failures;
 use crate::component::start_components;
@@ -62,7 +62,7 @@ pub(crate) fn test(
     parts.retain(|part| part.has_seeds() || test_args.regressions);
     let tested_components = &Vec::from_iter(parts.iter().map(ComponentPart::kind));
     let baseline = BaselineUse::new(test_args, global_args, system, || {
-        measure_time_scale(test_args, program, systems, stop_flag)
+        measure_pace(test_args, program, systems, stop_flag)
     })?;
     let mut probe = system.map(FeatureProbe::new);
     let (scenarios, suite_size) = match &mut probe {
@@ -80,7 +80,7 @@ pub(crate) fn test(
         return Err(nothing_ran(test_args, &baseline));
     }
     check_name_filters(test_args, &scenarios)?;
-    baseline.check_recording(&rows, budget.baseline_runs(suite_size.baseline_steps))?;
+    baseline.check_recording(&rows)?;
     if budget.has_random_seeds {
         eprint(format_args!("random seeds; to reproduce: --first-seed {}", budget.first_seed));
     }
@@ -118,12 +118,16 @@ pub(crate) fn test(
             record_known_failures(report, project, jobs, fuzz_options(&fuzz_args), global_args, stop_flag)?;
         }
         save_regressions(report, global_args)?;
-        baseline.save(report, !test_args.only.is_empty())
+        baseline.save(report, |name| is_left_out(name, test_args, &budget))
     })
 }
 
+fn is_left_out(name: &str, test_args: &TestArgs, budget: &TestBudget) -> bool {
+    budget.skips(name) || !test_args.selects(name)
+}
+
 fn nothing_ran(test_args: &TestArgs, baseline: &BaselineUse) -> CliError {
-    let lacks_baseline = baseline.time_scale().is_none()
+    let lacks_baseline = baseline.pace().is_none()
         && BASELINE_SCENARIOS.iter().any(|suite_entry| test_args.selects(&suite_entry.qualified_name()));
     let message = if lacks_baseline && !test_args.only.is_empty() {
         "nothing ran: the selected scenarios need a baseline; record one with --record-baseline"
@@ -160,7 +164,7 @@ fn plan_suite(
         gaps::record_untested_features(&mut suite, rows, system, probe);
     }
     global_args.project.iter().for_each(|project| record_excluded_faults(&mut suite, project));
-    let baseline_runs = baseline.runs(budget.baseline_runs(size.baseline_steps));
+    let baseline_runs = baseline.runs();
     assign_seeds(
         rows,
         budget,
@@ -180,7 +184,7 @@ fn plan_suite(
     if !uses_default_config(&test_args.changes) && rows.iter().any(has_performance_bounds) {
         suite.add_coverage_gap("performance bounds", "they apply only without [options], [assume] and --set");
     }
-    baseline.add_to(&mut suite);
+    baseline.add_to(&mut suite, |name| is_left_out(name, test_args, budget));
     suite
 }
 
@@ -188,8 +192,6 @@ fn plan_suite(
 #[derive(Default)]
 struct SuiteSize {
     total_budget_shares: u64,
-    /// The steps that one seed of each baseline scenario takes.
-    baseline_steps: u64,
     unloaded_count: usize,
 }
 
@@ -206,9 +208,7 @@ fn load_cluster_scenarios(
     let mut suite_entries: Vec<&SuiteScenario> = SUITE_SCENARIOS.iter().filter(&mut is_supported).collect();
     // Only a baseline says how much time these scenarios must give the system.
     let baseline_entries: Vec<&SuiteScenario> =
-        BASELINE_SCENARIOS.iter().filter(|_| baseline.time_scale().is_some()).filter(is_supported).collect();
-    let baseline_steps =
-        baseline_entries.iter().map(|suite_entry| suite_entry.estimated_steps(probe.system_name)).sum();
+        BASELINE_SCENARIOS.iter().filter(|_| baseline.pace().is_some()).filter(is_supported).collect();
     // A campaign takes one seed of each scenario in turn, so a bug that a short run finds is reported first.
     suite_entries.sort_by_key(|suite_entry| suite_entry.estimated_steps(probe.system_name));
     let total_budget_shares =
@@ -224,7 +224,7 @@ fn load_cluster_scenarios(
         global_args.project.iter().flat_map(|project| project.scenario_paths.iter().cloned());
     let suite_scenarios = suite_entries.iter().map(|suite_entry| suite_entry.qualified_name().into());
     let mut fuzz_args = test_args.fuzz_args(project_scenarios.chain(suite_scenarios).collect());
-    fuzz_args.runs.changes.time_scale = baseline.time_scale();
+    fuzz_args.runs.changes.pace = baseline.pace();
     let scenarios = load_scenarios(&fuzz_args.runs, global_args, program, systems)?;
     reject_capsules(&scenarios)?;
     let mut scenarios =
@@ -239,11 +239,7 @@ fn load_cluster_scenarios(
     }
     Ok((
         scenarios,
-        SuiteSize {
-            total_budget_shares,
-            baseline_steps,
-            unloaded_count: supported_scenario_count - suite_entries.len(),
-        },
+        SuiteSize { total_budget_shares, unloaded_count: supported_scenario_count - suite_entries.len() },
     ))
 }
 
@@ -404,14 +400,7 @@ fn filter_scenarios(
     budget: &TestBudget,
     suite: &mut Suite,
 ) {
-    let is_skipped = |row: &mut PreparedScenario<'_>| {
-        let name = &row.scenario_info.name;
-        // Skipping a scenario skips its variants too.
-        let variant_suffix = row.scenario_info.variant.as_ref().map(|variant| format!(" ({variant})"));
-        let base_name = variant_suffix.and_then(|suffix| name.strip_suffix(&suffix));
-        let names = [Some(name.as_str()), name.strip_prefix("suite/"), base_name];
-        budget.skipped_scenarios.iter().any(|skipped_name| names.contains(&Some(skipped_name)))
-    };
+    let is_skipped = |row: &mut PreparedScenario<'_>| budget.skips(&row.scenario_info.name);
     suite.skip(rows.extract_if(.., is_skipped).map(|row| row.scenario_info.name).collect());
     let total_count = rows.len() + unloaded_scenario_count;
     rows.retain(|row| {

@@ -5,7 +5,13 @@
 //! The number of faults does not depend on the system's speed, or a faster system would get more of them.
 //! No scenario sets the system's timeouts, or forces an election.
 
+use crate::input::clock::clock_scale;
+use crate::suite::adapt::stretch_durations;
 use crate::suite::catalog::{FeatureRequirement, NEEDS_MEMBERSHIP_CHANGES, SuiteScenario};
+use serde_json::Value;
+use whitewater_report::internal::Pace;
+use whitewater_scenario::plan::EXTERNAL_SYSTEM;
+use whitewater_systems::{SystemEntry, program};
 
 macro_rules! scenario {
     ($name:literal, $steps:literal) => {
@@ -35,7 +41,7 @@ pub(crate) const BASELINE_SCENARIOS: &[SuiteScenario] = &[
 
 /// Measures how long a system takes to replace its leader, however slow it is.
 pub(crate) const FAILOVER_PROBE: &str = r#"{
-  "version": 1, "name": "failover-probe", "nodes": 3, "run_for": "10s", "settle": false,
+  "version": 1, "name": "failover-probe", "nodes": 3, "run_for": "10000ms", "settle": false,
   "network": { "latency": "2ms-4ms" },
   "clients": [{ "count": 1, "every": "500ms", "reads": 0 }],
   "chaos": [{ "when": "leader elected", "after": "300ms-400ms", "pick": [{ "do": { "pause": { "node": "leader" } } }] }],
@@ -44,3 +50,33 @@ pub(crate) const FAILOVER_PROBE: &str = r#"{
 
 /// The scenarios leave room for failovers whose median is at most this, in nanoseconds.
 pub(crate) const EXPECTED_FAILOVER: u64 = 400_000_000;
+
+/// A run still has a failover if the timeouts have grown by this factor.
+const TOLERATED_SLOWDOWN: u64 = 3;
+
+/// The text of the scenario with this full name, before any fitting.
+pub(crate) fn original_text(name: &str) -> Option<&'static str> {
+    BASELINE_SCENARIOS.iter().find(|scenario| scenario.qualified_name() == name).map(SuiteScenario::text)
+}
+
+/// Gives a slow system more time in an adapted scenario. The network and the disks stay as fast, because a system may
+/// time out its calls long before it starts an election.
+pub(crate) fn at_pace(text: &str, pace: Pace, system: &SystemEntry) -> String {
+    let mut json: Value = serde_json::from_str(text).expect("an adapted scenario is plain JSON");
+    for name in ["run_for", "clients", "timeline", "chaos"] {
+        if let Some(field) = json.get_mut(name) {
+            stretch_durations(field, pace.time_scale);
+        }
+    }
+    // A fitted clock would hide a change of the Raft's timeouts.
+    if let Some(recorded_scale) = pace.clock_scale
+        && system.name == EXTERNAL_SYSTEM
+        && program::scales_clock()
+    {
+        json["real_time"] = true.into();
+        // Otherwise a much slower failover would not end within the run, and could not be compared.
+        let slowdown = clock_scale() / recorded_scale;
+        stretch_durations(&mut json["run_for"], slowdown.div_ceil(TOLERATED_SLOWDOWN).max(1));
+    }
+    format!("{json:#}\n")
+}

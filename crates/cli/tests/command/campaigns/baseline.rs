@@ -5,9 +5,11 @@ use crate::measures::run_in;
 use serde_json::{Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
+use whitewater_scenario::draws::mix;
 
 const FILE: &str = "whitewater-baseline.json";
 const TEST: &str = "test -k baseline-calm-three -k mine";
+const PROJECT: &str = "system = 'whitewater'\nprofile.default.budget = 1000\n";
 const CALM: &str = "suite/baseline-calm-three";
 const MINE: &str = r#"{ version: 1, name: "mine", nodes: 3, run_for: "2s", clients: [{ count: 1, every: "100ms" }],
     network: { loss: 0.01 }, timeline: [{ at: "1s", do: { kill: { node: "leader" } } }], measure: ["failover_time", "throughput"] }"#;
@@ -16,11 +18,7 @@ const MINE: &str = r#"{ version: 1, name: "mine", nodes: 3, run_for: "2s", clien
 fn recorded_project(name: &str) -> PathBuf {
     let folder = temp_dir_with(
         name,
-        &[
-            ("whitewater.toml", "system = 'whitewater'\n"),
-            ("other.toml", "system = 'noraft'\n"),
-            ("scenarios/mine.json", MINE),
-        ],
+        &[("whitewater.toml", PROJECT), ("other.toml", "system = 'noraft'\n"), ("scenarios/mine.json", MINE)],
     );
     expect(0, &folder, &format!("{TEST} --record-baseline"));
     folder
@@ -66,7 +64,7 @@ fn unchanged_system_passes_with_any_seeds_and_records_the_same_file() {
         assert_eq!(compare(&folder, &format!("--first-seed {first_seed}")), (0, expected));
     }
     let recorded = read(&folder);
-    expect(0, &folder, &format!("{TEST} --record-baseline -j 1 --budget 1000"));
+    expect(0, &folder, &format!("{TEST} --record-baseline -j 1 --budget 100000"));
     assert_eq!(read(&folder), recorded);
 }
 
@@ -106,8 +104,10 @@ fn every_kind_of_worse_measure_fails_with_a_command_that_explains_it() {
 #[test]
 fn throughput_that_may_differ_only_by_its_rounding_is_no_regression() {
     let scenario = r#"{ version: 1, name: "mine", nodes: 3, run_for: "8s", clients: [{ count: 1, every: "400ms" }], measure: ["throughput"] }"#;
-    let folder =
-        temp_dir_with("baseline-thresholds", &[("whitewater.toml", ""), ("scenarios/mine.json", scenario)]);
+    let folder = temp_dir_with(
+        "baseline-thresholds",
+        &[("whitewater.toml", PROJECT), ("scenarios/mine.json", scenario)],
+    );
     expect(0, &folder, &format!("{TEST} --record-baseline"));
     let recorded: Value = serde_json::from_str(&read(&folder)).unwrap();
     let throughput =
@@ -126,36 +126,26 @@ fn improvement_passes_with_a_note() {
     set_recorded(&folder, "mine", "throughput", "1/s");
     let (code, comparison) = compare(&folder, "");
     assert_eq!((code, comparison["better"].as_array().unwrap().len()), (0, 2), "{comparison}");
-    assert!(unwrapped(&expect(0, &folder, TEST)).contains("run `whitewater test --record-baseline`"));
+    assert!(
+        unwrapped(&expect(0, &folder, &format!("{TEST} -v")))
+            .contains("run `whitewater test --record-baseline`")
+    );
 }
 
 #[test]
 fn faster_elections_make_no_measure_worse() {
-    let folder = temp_dir_with("baseline-faster", &[("whitewater.toml", "system = 'whitewater'\n")]);
+    let folder = temp_dir_with("baseline-faster", &[("whitewater.toml", PROJECT)]);
     let test = "test -k baseline-failover -k baseline-reads-election";
-    let faster = format!("{test} --set election_timeout=75ms-150ms --set heartbeat=25ms");
-    let [slow, mut fast] = [test, &faster].map(|line| {
-        expect(0, &folder, &format!("{line} --record-baseline"));
-        serde_json::from_str::<Value>(&read(&folder)).unwrap()
-    });
-    // As if the timeouts were constants of the system, which change no checksum.
-    for (name, scenario) in fast["systems"]["whitewater"]["scenarios"].as_object_mut().unwrap() {
-        scenario["measures"] = slow["systems"]["whitewater"]["scenarios"][name]["measures"].clone();
-    }
-    fs::write(folder.join(FILE), fast.to_string()).unwrap();
+    let faster = format!("{test} --set election_timeout=75ms-150ms --set heartbeat=25ms -v");
+    expect(0, &folder, &format!("{test} --record-baseline"));
     assert!(expect(0, &folder, &faster).contains("better than the baseline"));
 }
 
 #[test]
 fn recording_that_would_be_of_no_use_says_so_before_it_runs() {
-    let folder = temp_dir_with("baseline-useless", &[("whitewater.toml", "system = 'whitewater'\n")]);
+    let folder = temp_dir_with("baseline-useless", &[("whitewater.toml", PROJECT)]);
     let error = expect(2, &folder, "test -k snapshots --record-baseline");
     assert!(error.contains("needs a scenario with measures") && !error.contains("PASSED"), "{error}");
-    for (budget, is_too_small) in [(1_000, true), (10_000_000, false)] {
-        let text =
-            expect(0, &folder, &format!("test -k baseline-calm-three --record-baseline --budget {budget}"));
-        assert_eq!(text.contains("warning: a comparison needs 8 seeds"), is_too_small, "{text}");
-    }
 }
 
 #[test]
@@ -182,55 +172,143 @@ fn merged_shards_give_the_report_of_one_machine_even_without_the_project() {
     assert!(unwrapped(&expect(2, &folder, "merge shards --report-dir merged")).contains("baselines"));
 }
 
+/// The names of the baseline's items that have this verdict, and the exit code.
+fn items(folder: &Path, line: &str, verdict: &str) -> (i32, Vec<String>) {
+    let (code, json, errors) = run_in(folder, &format!("{line} --format json"));
+    let document: Value = serde_json::from_str(&json).expect(&errors);
+    let items = document["result"]["items"].as_array().unwrap().iter();
+    let items = items.filter(|item| item["kind"] == "baseline_measure" && item["verdict"] == verdict);
+    (code, items.map(|item| item["name"].as_str().unwrap().replace(" against the baseline", "")).collect())
+}
+
+/// Makes the file what the first release wrote. That had no `setup`, and the checksum of a fitted text.
+fn make_old(folder: &Path) {
+    let mut file: Value = serde_json::from_str(&read(folder)).unwrap();
+    let baseline = file["systems"]["whitewater"].as_object_mut().unwrap();
+    baseline.remove("clock_scale").unwrap();
+    for scenario in baseline["scenarios"].as_object_mut().unwrap().values_mut() {
+        scenario.as_object_mut().unwrap().remove("setup").unwrap();
+    }
+    baseline["scenarios"][CALM]["checksum"] = "00000000".into();
+    fs::write(folder.join(FILE), file.to_string()).unwrap();
+}
+
 #[test]
-fn edit_of_a_scenario_is_either_compared_or_named() {
-    let folder = recorded_project("baseline-edits");
-    set_recorded(&folder, "mine", "failover_time_max", "50ms");
-    for (old, new, expected_code, reason) in [
-        ("nodes: 3,", "about: 'Words.', /* and a comment */\n nodes: 3,", 3, None),
-        ("at: \"1s\"", "note: 'Now.', at: \"1s\"", 3, None),
-        ("nodes: 3,", "nodes: 3, expect: [{ committed_at_least: 1 }],", 3, None),
-        ("\"throughput\"", "\"throughput\", \"terms\"", 3, Some("`terms` is new")),
-        (", \"throughput\"", "", 3, Some("`throughput` is no longer measured")),
-        ("nodes: 3,", "nodes: 3, variants: { five: { nodes: 5 } },", 3, Some("does not run `variants`")),
-        ("loss: 0.01", "loss: 0.02", 0, Some("has changed")),
-        ("nodes: 3,", "nodes: 3, pre_vote: true,", 0, Some("were `none`, and are now `pre_vote=1`")),
-        ("nodes: 3,", "nodes: 3, seed: 1, seeds: 'fixed',", 0, Some("fixed seed")),
+fn no_combination_of_harmless_edits_hides_a_worse_measure() {
+    // Each is an addition to the project file, a replacement in the scenario, or an option.
+    let edits = [
+        ("settle_within = '60s'\n", ("", ""), ""),
+        ("options.snapshot_every = 10000\n", ("", ""), ""),
+        ("", ("\"2s\"", "\"2000ms\""), ""),
+        ("", ("nodes: 3,", "about: 'Words.', /* and a comment */\n nodes: 3,"), ""),
+        ("", ("at: \"1s\"", "note: 'Now.', at: \"1s\""), ""),
+        ("", ("nodes: 3,", "nodes: 3, expect: [{ committed_at_least: 1 }],"), ""),
+        ("", ("", ""), "--budget 10"),
+        // The first release stored too little to see through the rest.
+        ("assume.atomic_writes = false\n", ("", ""), ""),
+        ("assume.ordered_links = true\n", ("", ""), ""),
+        ("", ("nodes: 3,", "nodes: 3, pre_vote: true, heartbeat: '40ms', settle: true,"), ""),
+        ("", ("count: 1,", "count: 1, timeout: '500ms',"), ""),
+        ("", ("", ""), "--set check_quorum=1"),
+    ];
+    for (is_old, edits) in [(true, &edits[..7]), (false, &edits[..])] {
+        let folder = recorded_project("baseline-harmless");
+        set_recorded(&folder, "mine", "failover_time_max", "50ms");
+        set_recorded(&folder, CALM, "commit_latency_p50", "5ms");
+        if is_old {
+            make_old(&folder);
+        }
+        let single_edits = (0..edits.len()).map(|position| 1 << position);
+        for selection in single_edits.chain((0..4).map(|draw| mix(draw, 0))) {
+            let mut project = PROJECT.to_owned();
+            let mut scenario = MINE.to_owned();
+            let mut line = TEST.to_owned();
+            for ((key, (old, new), option), _) in
+                edits.iter().zip(0..).filter(|(_, bit)| selection >> bit & 1 == 1)
+            {
+                project += key;
+                scenario = scenario.replacen(old, new, 1);
+                line = format!("{line} {option}");
+            }
+            fs::write(folder.join("whitewater.toml"), &project).unwrap();
+            fs::write(folder.join("scenarios/mine.json"), &scenario).unwrap();
+            let (code, failed) = items(&folder, &line, "failed");
+            assert_eq!(code, 3);
+            for name in ["failover_time_max of mine".to_owned(), format!("commit_latency_p50 of {CALM}")] {
+                assert!(failed.contains(&name), "{is_old} {name}: {line}\n{project}{scenario}");
+            }
+        }
+    }
+}
+
+#[test]
+fn what_cannot_be_compared_is_undecided_until_it_is_recorded() {
+    for (old, new, undecided) in [
+        ("\"throughput\"", "\"throughput\", \"terms\"", "terms of mine"),
+        (", \"throughput\"", "", "throughput of mine"),
+        ("nodes: 3,", "nodes: 3, variants: { five: { nodes: 5 } },", "mine (five)"),
+        ("loss: 0.01", "loss: 0.02", "mine"),
+        ("\"100ms\"", "\"200ms\"", "mine"),
+        ("kill:", "pause:", "mine"),
+        ("nodes: 3,", "nodes: 3, seed: 1, seeds: 'fixed',", "mine"),
     ] {
+        let folder = recorded_project("baseline-undecided");
         fs::write(folder.join("scenarios/mine.json"), MINE.replace(old, new)).unwrap();
-        let (code, comparison) = compare(&folder, "");
-        assert_eq!(code, expected_code, "{new}: {comparison}");
-        let reasons = reasons(&comparison);
-        assert_eq!(reasons.len(), reason.iter().len(), "{new}: {reasons:?}");
-        assert!(reason.is_none_or(|reason| reasons[0].contains(reason)), "{new}: {reasons:?}");
+        assert_eq!(items(&folder, TEST, "undecided"), (3, vec![undecided.to_owned()]), "{new}");
+        assert!(expect(3, &folder, TEST).contains("whitewater test --record-baseline"), "{new}");
+        expect(0, &folder, &format!("{TEST} --record-baseline"));
+        expect(0, &folder, TEST);
     }
 }
 
 #[test]
-fn pass_names_what_it_could_not_compare() {
-    let folder = recorded_project("baseline-gaps");
+fn missing_scenario_is_undecided_unless_the_user_or_the_suite_leaves_it_out() {
+    let folder = recorded_project("baseline-missing");
+    assert_eq!(items(&folder, &format!("{TEST} --set network.loss=0.02"), "undecided").1, ["mine", CALM]);
+    assert_eq!(items(&folder, &format!("{TEST} -k baseline-slow-disk"), "undecided"), (0, vec![]));
+    assert_eq!(items(&folder, "test -k mine", "set_aside"), (0, vec![CALM.to_owned()]));
+
     set_recorded(&folder, CALM, "commit_latency_p50", "5ms");
-    for (options, reason) in [
-        ("--set heartbeat=40ms", "has changed"),
-        ("--set pre_vote=0", "the options were"),
-        ("--budget 1000", "fewer than 8 seeds"),
-        ("-k baseline-failover --budget 1000", "(new since the recording): suite/baseline-failover;"),
-        ("--project other.toml", "the file has none for `noraft`"),
-    ] {
-        let text = unwrapped(&expect(0, &folder, &format!("{TEST} {options}")));
-        assert!(text.contains(reason), "{options}: {text}");
-        assert!(
-            options.contains("other") || text.contains("NOT COMPARED with the baseline"),
-            "{options}: {text}"
-        );
-    }
+    let skip = format!("{PROJECT}profile.default.skip = ['baseline-calm-three']");
+    fs::write(folder.join("whitewater.toml"), skip).unwrap();
+    expect(0, &folder, &format!("{TEST} --record-baseline"));
+    assert_eq!(items(&folder, TEST, "set_aside"), (0, vec![CALM.to_owned()]));
+    fs::write(folder.join("whitewater.toml"), PROJECT).unwrap();
+    expect(3, &folder, TEST);
+
+    // As if the suite had changed one scenario, and removed another.
+    let mut file: Value = serde_json::from_str(&read(&folder)).unwrap();
+    let scenarios = &mut file["systems"]["whitewater"]["scenarios"];
+    scenarios["suite/baseline-calm-three-old"] = scenarios[CALM].clone();
+    scenarios[CALM]["checksum"] = "00000000".into();
+    fs::write(folder.join(FILE), file.to_string()).unwrap();
+    expect(0, &folder, TEST);
+
     fs::remove_file(folder.join("scenarios/mine.json")).unwrap();
-    let text = unwrapped(&expect(0, &folder, "test --budget 1000"));
-    assert!(text.contains("(recorded, but removed") && text.contains("): mine;"), "{text}");
+    fs::write(folder.join("scenarios/mine-2.json"), MINE.replace("\"mine\"", "'mine-2'")).unwrap();
+    assert_eq!(items(&folder, TEST, "undecided"), (3, vec!["mine-2".to_owned(), "mine".to_owned()]));
 }
 
 #[test]
-fn runs_that_a_known_failure_ends_are_named_and_a_failing_system_is_not_recorded() {
+fn measure_that_most_seeds_have_lost_is_undecided() {
+    let folder = recorded_project("baseline-vanished");
+    // The first leader is elected only after the end of the run.
+    let slower = MINE.replace("nodes: 3,", "nodes: 3, election_timeout: '3s-6s',");
+    fs::write(folder.join("scenarios/mine.json"), slower).unwrap();
+    assert_eq!(items(&folder, TEST, "undecided"), (3, vec!["failover_time of mine".to_owned()]));
+}
+
+#[test]
+fn recording_names_what_gets_worse() {
+    let folder = recorded_project("baseline-record-worse");
+    set_recorded(&folder, "mine", "failover_time_max", "50ms");
+    let record = format!("{TEST} --record-baseline");
+    assert!(expect(0, &folder, &record).contains("worse value: mine, failover time max: was 50ms, now "));
+    assert!(!expect(0, &folder, &record).contains("worse"));
+}
+
+#[test]
+fn runs_that_a_known_failure_ends_leave_nothing_undecided_and_a_failing_system_is_not_recorded() {
     let folder = recorded_project("baseline-known");
     // With one timeout for all, the nodes campaign together, and this bug elects two of them.
     let tied = MINE.replace("nodes: 3,", "nodes: 3, election_timeout: '150ms-160ms',");
@@ -251,8 +329,7 @@ fn runs_that_a_known_failure_ends_are_named_and_a_failing_system_is_not_recorded
             cause["cause"].as_str().unwrap()
         )
     });
-    let text = unwrapped(&expect(0, &folder, &format!("{test}{}", String::from_iter(known))));
-    assert!(text.contains("(a failure ended ") && text.contains("compared with the baseline;"), "{text}");
+    assert_eq!(items(&folder, &format!("{test}{}", String::from_iter(known)), "undecided"), (0, vec![]));
 }
 
 #[test]

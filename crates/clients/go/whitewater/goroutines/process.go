@@ -39,6 +39,8 @@ type Process struct {
 const (
 	wakeTimer  ww.Timer = 0
 	normalRate          = 64
+	// maxRealWakeInterval keeps a long election timeout from adding to the latencies that a scenario measures.
+	maxRealWakeInterval = 10 * time.Millisecond
 )
 
 // restart replaces a node's process. A crashed process gets no events, so it need not be killed earlier.
@@ -50,7 +52,7 @@ func (c *cluster) restart(start ww.Start, do *ww.Effects) *Process {
 	}
 	// Nodes that seed a generator with the time must get different numbers.
 	p.offset = time.Duration(start.Luck % uint64(time.Second))
-	if own, scenario := c.config.MaxElectionTimeout, start.ElectionTimeout[1]; own > 0 && scenario > 0 {
+	if own, scenario := c.config.MaxElectionTimeout, start.ElectionTimeout[1]; own > 0 && scenario > 0 && !start.RealTime {
 		p.rate = (own*normalRate + scenario - 1) / scenario
 	}
 	p.scheduler = newScheduler(start.Luck^p.restarts<<40, p.recordPanic)
@@ -106,9 +108,20 @@ func (p *Process) skipToElection() {
 	p.step(nil)
 }
 
-// MaxElectionTimeout returns the scenario's max election timeout, on the process's clock.
+// MaxElectionTimeout returns the max election timeout on the process's clock: the Raft's own, or else the scenario's.
 func (p *Process) MaxElectionTimeout() time.Duration {
+	if own := p.cluster.config.MaxElectionTimeout; own > 0 && p.Start.RealTime {
+		return own
+	}
 	return p.Start.ElectionTimeout[1] * p.rate / normalRate
+}
+
+func (p *Process) minWakeInterval() time.Duration {
+	interval := p.cluster.config.MinWakeInterval
+	if p.Start.RealTime && interval > maxRealWakeInterval {
+		return maxRealWakeInterval
+	}
+	return interval
 }
 
 func (p *Process) now() time.Duration { return p.offset + p.Do.Now()*p.rate/normalRate }

@@ -51,12 +51,12 @@ type Config struct {
 	Client ww.Config
 	// DropDuplicates serves a request at most once, like RPC over TCP.
 	DropDuplicates bool
-	// MaxElectionTimeout is for a Raft whose timeouts are constants. If it is set, clocks run at a rate that
-	// makes it equal to the scenario's max election timeout.
+	// MaxElectionTimeout is for a Raft whose timeouts are constants. If it is set, a built-in scenario runs the
+	// clocks at a rate that makes it equal to the scenario's max election timeout.
 	MaxElectionTimeout time.Duration
 	// MinWakeInterval is for a Raft that polls, whose sleeps would otherwise cost a step each. Timers cause at
 	// most one step in this time on the process's clock. They still fire at their own times on that clock, but
-	// what they send or write is late by up to this much.
+	// what they send or write is late by up to this much, and by at most 10 ms in real time.
 	MinWakeInterval time.Duration
 	// LargeStacks starts goroutines with 16 KiB of stack. That is faster if most of them make deep calls, as
 	// into encoding/gob.
@@ -119,11 +119,18 @@ func Run[S Server](config Config, boot func(*Process) S) {
 			close(p.booted)
 		})
 	}
-	client.NewRun = func() {
+	ownTimeout := func() time.Duration {
 		if config.MeasureElectionTimeout && config.MaxElectionTimeout == 0 {
 			config.MaxElectionTimeout = measureElectionTimeout(config, launch)
 			config.MinWakeInterval = config.MaxElectionTimeout / WakesPerTimeout
 		}
+		return config.MaxElectionTimeout
+	}
+	if config.MeasureElectionTimeout || config.MaxElectionTimeout > 0 {
+		client.OwnTimeout = ownTimeout
+	}
+	client.NewRun = func() {
+		ownTimeout()
 		if config.Client.NewRun != nil {
 			config.Client.NewRun()
 		}
@@ -185,7 +192,7 @@ func (n node) Timer(timer ww.Timer, _ *ww.Effects) {
 		return
 	}
 	n.catchUp()
-	n.wakeAt, n.nextWake = 0, n.now()+n.cluster.config.MinWakeInterval
+	n.wakeAt, n.nextWake = 0, n.now()+n.minWakeInterval()
 	n.step(nil)
 }
 

@@ -1,10 +1,11 @@
 //! What a result says about its comparison with a baseline.
 
+use crate::baseline::Baseline;
 use crate::baseline::comparison::{BaselineComparison, Change, Gap};
 use crate::baseline::rule::{MIN_FACTOR, MIN_SEEDS};
 use crate::encoding::big_numbers::DecimalString;
 use crate::outcome::failure_items::FailureItem;
-use crate::outcome::items::{Item, ItemKind};
+use crate::outcome::items::{Item, ItemKind, Request};
 use crate::outcome::test_report::{Status, TestReport};
 use crate::sections::headline::{Severity, detail_line, fail_line, replay_line};
 use crate::sections::measures::{format_short, unit_name};
@@ -12,7 +13,9 @@ use crate::subject::shell_quote;
 use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::StyledText;
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use whitewater_campaign::shard::Shard;
+use whitewater_scenario::internal::{MeasureName, Statistic};
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 
 /// The JSON field `result.baseline`.
@@ -48,35 +51,100 @@ impl TestReport {
         let suite = self.suite.as_ref()?;
         let has_all_runs = !self.interrupted && !self.failed_fast && self.record.shards.are_complete();
         let baseline = suite.baseline.as_ref().filter(|_| has_all_runs)?;
-        let compare =
-            || BaselineComparison::new(baseline, &self.record.results(), &self.causes, suite.is_filtered());
+        let compare = || {
+            BaselineComparison::new(
+                baseline,
+                &self.record.results(),
+                &self.causes,
+                &suite.left_out_of_baseline,
+            )
+        };
         Some(self.baseline_comparison.get_or_init(compare))
     }
 
+    /// One item for each measure that was compared, and for each reason why a scenario or a measure was not.
     pub(super) fn baseline_items(&self) -> Vec<Item> {
-        let to_item = |problem: FailureItem| {
-            ItemKind::BaselineMeasure.named(problem.title.clone()).with_problem(problem)
+        let Some(comparison) = self.baseline_comparison() else {
+            // Runs that are missing for any other reason have an item of their own.
+            let waits_for_merge = self.has_baseline() && self.assigned_shard != Shard::WHOLE;
+            let request = ItemKind::BaselineMeasure.named("the baseline");
+            return Vec::from_iter(
+                waits_for_merge.then(|| request.set_aside("`merge` compares all shards with it")),
+            );
         };
-        self.baseline_failures().into_iter().map(to_item).collect()
+        let measure_item = |(scenario, statistic): &(String, Statistic)| {
+            let request = request_for(scenario, Some(&statistic.key()));
+            let is_its_change =
+                |change: &&Change| change.scenario == *scenario && change.statistic == *statistic;
+            if let Some(change) = comparison.worse.iter().find(is_its_change) {
+                return request.with_problem(worse_problem(change));
+            }
+            let gain = comparison.better.iter().find(is_its_change).map(describe_change);
+            request.passed(gain.unwrap_or_else(|| "not clearly worse".to_owned()))
+        };
+        let gap_items = comparison.gaps.iter().map(|(scenario, gap)| self.gap_item(scenario, gap));
+        comparison.compared.iter().map(measure_item).chain(gap_items).collect()
     }
 
-    /// One item for each scenario that is worse, with the largest change last.
+    fn gap_item(&self, scenario: &str, gap: &Gap) -> Item {
+        let request = request_for(scenario, gap.measure().map(MeasureName::name));
+        let reason = describe_gap(gap);
+        let has_settings =
+            self.record.subjects.first().is_some_and(|subject| !subject.asked.settings.is_empty());
+        match gap {
+            Gap::LeftOut | Gap::KnownFailure { .. } => request.set_aside(reason),
+            Gap::TooFewSeeds => request.undecided(format!("{reason}; raise --for"), None),
+            Gap::EndedEarly { .. } => request.undecided(format!("{reason}; fix that failure"), None),
+            Gap::Changed if has_settings => request.undecided(format!("{reason}; run without --set"), None),
+            Gap::NotRecorded
+            | Gap::NotRun
+            | Gap::NoLongerTakesPart
+            | Gap::Changed
+            | Gap::ScaledClock
+            | Gap::MeasureNotRecorded(_)
+            | Gap::NotMeasured(_)
+            | Gap::TooFewValues { .. } => request.undecided(
+                format!("{reason}; if that is intended, record again"),
+                Some(self.recording_command()),
+            ),
+        }
+    }
+
+    fn has_baseline(&self) -> bool {
+        self.suite.as_ref().is_some_and(|suite| suite.baseline.is_some())
+    }
+
+    fn recording_command(&self) -> String {
+        // Each system has a baseline of its own.
+        let system = self.record.subjects.first().and_then(|subject| subject.asked.overrides.system.as_ref());
+        let system = system
+            .filter(|name| *name != EXTERNAL_SYSTEM)
+            .map(|name| format!(" --system {}", shell_quote(name)));
+        self.record_command("--record-baseline") + &system.unwrap_or_default()
+    }
+
+    /// A line for each measure that gets worse if this report's results replace those of `baseline`.
+    #[must_use]
+    pub fn describe_worse_than(&self, baseline: &Baseline) -> Vec<String> {
+        let changes = BaselineComparison::worse_than(baseline, &self.record.results());
+        changes
+            .iter()
+            .map(|change| format!("{}, {}", printable(&change.scenario), describe_change(change)))
+            .collect()
+    }
+
+    /// One problem for each scenario that is worse, with the main change last.
     fn baseline_failures(&self) -> Vec<FailureItem> {
-        let mut items: Vec<FailureItem> = Vec::new();
+        let mut problems: Vec<FailureItem> = Vec::new();
         for change in self.baseline_comparison().iter().flat_map(|comparison| comparison.worse.iter().rev()) {
-            let title = format!("{} is worse than the baseline", printable(&change.scenario));
-            if let Some(item) = items.iter_mut().find(|item| item.title == title) {
-                item.details.push(describe_change(change));
-            } else {
-                items.push(FailureItem {
-                    example_run: format!("seed {}", change.seed),
-                    replay_command: Some(change.command.clone()),
-                    ..FailureItem::new(Status::Unmet, title, describe_change(change))
-                });
+            let problem = worse_problem(change);
+            match problems.iter_mut().find(|other| other.title == problem.title) {
+                Some(other) => other.details.extend(problem.details),
+                None => problems.push(problem),
             }
         }
-        items.reverse();
-        items
+        problems.reverse();
+        problems
     }
 
     pub(super) fn baseline_failure_sections(&self) -> impl Iterator<Item = (Severity, StyledText)> {
@@ -91,50 +159,19 @@ impl TestReport {
     }
 
     pub(super) fn baseline_coverage_line(&self) -> Option<(&'static str, String)> {
-        let comparison = self.baseline_comparison().filter(|comparison| comparison.statistic_count > 0)?;
+        let comparison = self.baseline_comparison().filter(|comparison| !comparison.compared.is_empty())?;
         let text = format!(
             "{} of {} against the baseline; one that is less than {MIN_FACTOR} times worse passes",
-            pluralize(comparison.statistic_count, "measure"),
-            pluralize(comparison.scenarios.len() as u64, "scenario"),
+            pluralize(comparison.compared.len() as u64, "measure"),
+            pluralize(comparison.scenarios().len() as u64, "scenario"),
         );
         Some(("tested", text))
     }
 
     pub(super) fn baseline_notes(&self) -> Vec<String> {
         let Some(comparison) = self.baseline_comparison() else { return Vec::new() };
-        // Each system has a baseline of its own.
-        let system = self.record.subjects.first().and_then(|subject| subject.asked.overrides.system.as_ref());
-        let system = system
-            .filter(|name| *name != EXTERNAL_SYSTEM)
-            .map(|name| format!(" --system {}", shell_quote(name)));
-        let record = self.record_command("--record-baseline") + &system.unwrap_or_default();
-        let mut scenarios_by_gap = BTreeMap::<&Gap, Vec<String>>::new();
-        for (scenario, gap) in &comparison.gaps {
-            scenarios_by_gap.entry(gap).or_default().push(printable(scenario));
-        }
-        let mut notes = Vec::from_iter(scenarios_by_gap.into_iter().map(|(gap, scenarios)| {
-            let remedy = match gap {
-                Gap::FixedSeed => "set `seeds` to \"free\"".to_owned(),
-                Gap::Variants => "give each variant a scenario of its own".to_owned(),
-                Gap::TooFewSeeds if self.record.timed => "raise --for".to_owned(),
-                Gap::TooFewSeeds => "use a larger --profile or --budget".to_owned(),
-                Gap::EndedEarly { .. } => "fix that failure".to_owned(),
-                Gap::TooFewValues { .. } => {
-                    "make every seed have a value, or measure something else".to_owned()
-                }
-                Gap::NotRecorded
-                | Gap::NotRun
-                | Gap::Changed
-                | Gap::OptionsChanged { .. }
-                | Gap::MeasureNotRecorded(_)
-                | Gap::NotMeasured(_) => format!("if that is intended, run `{record}`"),
-            };
-            format!(
-                "not compared with the baseline ({}): {}; {remedy}",
-                describe_gap(gap),
-                scenarios.join(", ")
-            )
-        }));
+        let record = self.recording_command();
+        let mut notes = Vec::new();
         if let Some((largest, others)) = comparison.better.split_last() {
             let others = match others.len() as u64 {
                 0 => String::new(),
@@ -160,29 +197,15 @@ impl TestReport {
         notes
     }
 
-    /// What the result line says. A pass must not hide a comparison that was not made.
-    pub(super) fn baseline_details(&self) -> Vec<String> {
+    /// What the result line says.
+    pub(super) fn baseline_details(&self) -> Option<String> {
         let Some(comparison) = self.baseline_comparison() else {
-            let has_baseline = self.suite.as_ref().is_some_and(|suite| suite.baseline.is_some());
             let reason = if self.record.shards.of > 1 { " until all shards are merged" } else { "" };
-            return Vec::from_iter(has_baseline.then(|| format!("not compared with the baseline{reason}")));
+            return self.has_baseline().then(|| format!("not compared with the baseline{reason}"));
         };
-        let mut details = Vec::new();
         let worse = BTreeSet::from_iter(comparison.worse.iter().map(|change| &change.scenario));
-        if !worse.is_empty() {
-            details.push(format!("{} worse than the baseline", pluralize(worse.len() as u64, "scenario")));
-        }
-        let with_gaps = BTreeSet::from_iter(comparison.gaps.iter().map(|(scenario, _)| scenario));
-        let partly_compared =
-            with_gaps.iter().filter(|scenario| comparison.scenarios.contains(**scenario)).count();
-        for (count, text) in
-            [(with_gaps.len() - partly_compared, "NOT COMPARED"), (partly_compared, "partly compared")]
-        {
-            if count > 0 {
-                details.push(format!("{} {text} with the baseline", pluralize(count as u64, "scenario")));
-            }
-        }
-        details
+        (!worse.is_empty())
+            .then(|| format!("{} worse than the baseline", pluralize(worse.len() as u64, "scenario")))
     }
 
     pub(super) fn baseline_json(&self) -> Option<BaselineJson> {
@@ -201,11 +224,30 @@ impl TestReport {
             reason: describe_gap(gap),
         };
         Some(BaselineJson {
-            compared: comparison.scenarios.clone(),
+            compared: comparison.scenarios(),
             worse: comparison.worse.iter().map(|change| change_json(change, true)).collect(),
             better: comparison.better.iter().map(|change| change_json(change, false)).collect(),
-            not_compared: comparison.gaps.iter().map(gap_json).collect(),
+            not_compared: comparison
+                .gaps
+                .iter()
+                .filter(|(_, gap)| *gap != Gap::LeftOut)
+                .map(gap_json)
+                .collect(),
         })
+    }
+}
+
+fn request_for(scenario: &str, measure: Option<&str>) -> Request {
+    let measure = measure.map(|name| format!("{name} of ")).unwrap_or_default();
+    ItemKind::BaselineMeasure.named(format!("{measure}{} against the baseline", printable(scenario)))
+}
+
+fn worse_problem(change: &Change) -> FailureItem {
+    let title = format!("{} is worse than the baseline", printable(&change.scenario));
+    FailureItem {
+        example_run: format!("seed {}", change.seed),
+        replay_command: Some(change.command.clone()),
+        ..FailureItem::new(Status::Unmet, title, describe_change(change))
     }
 }
 
@@ -216,27 +258,27 @@ fn describe_change(change: &Change) -> String {
 }
 
 fn describe_gap(gap: &Gap) -> String {
+    let ended_runs = |cause: &str, ended: u64, runs: u64| {
+        format!(
+            "{cause} ended {} of {} before they were measured",
+            format_number(ended),
+            pluralize(runs, "run")
+        )
+    };
     match gap {
-        Gap::NotRecorded => "new since the recording".to_owned(),
-        Gap::NotRun => "recorded, but removed, skipped or no longer supported by the system".to_owned(),
-        Gap::Changed => "the scenario, or a setting from the project file or --set, has changed".to_owned(),
-        Gap::OptionsChanged { before, now } => {
-            format!("the options were `{}`, and are now `{}`", printable(before), printable(now))
-        }
-        Gap::FixedSeed => "a fixed seed gives only one value".to_owned(),
-        Gap::Variants => "`test` does not run `variants`".to_owned(),
+        Gap::LeftOut => "left out by --only or `skip`".to_owned(),
+        Gap::KnownFailure { ended, runs } => ended_runs("a known failure", *ended, *runs),
+        Gap::NotRecorded => "it is new since the recording".to_owned(),
+        Gap::NotRun => "it was recorded, but has been removed, or the system can no longer run it".to_owned(),
+        Gap::NoLongerTakesPart => "it was recorded, but now has a fixed seed or no measures".to_owned(),
+        Gap::Changed => "its load, faults or cluster have changed since the recording".to_owned(),
+        Gap::ScaledClock => "it was recorded on a scaled clock, not in the Raft's own seconds".to_owned(),
         Gap::TooFewSeeds => format!("fewer than {MIN_SEEDS} seeds ran"),
-        Gap::EndedEarly { ended, runs } => {
-            format!(
-                "a failure ended {} of {} before they were measured",
-                format_number(*ended),
-                pluralize(*runs, "run")
-            )
-        }
+        Gap::EndedEarly { ended, runs } => ended_runs("a failure", *ended, *runs),
         Gap::MeasureNotRecorded(measure) => format!("`{}` is new since the recording", measure.name()),
         Gap::NotMeasured(measure) => format!("`{}` is no longer measured", measure.name()),
         Gap::TooFewValues { measure, before, now } => format!(
-            "`{}` had a value in {} and now has one in {now}, but needs {MIN_SEEDS}",
+            "`{}` had a value in {}, and now has one in {now}",
             measure.name(),
             pluralize(*before as u64, "seed")
         ),

@@ -47,6 +47,9 @@ pub struct Suite {
     /// Every shard has a copy, so `merge` cannot miss it or use another one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) baseline: Option<Baseline>,
+    /// The scenarios of the baseline that `--only` or `skip` leaves out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) left_out_of_baseline: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,6 +79,7 @@ impl Suite {
             budgeted_runs: BTreeMap::new(),
             is_kit: false,
             baseline: None,
+            left_out_of_baseline: Vec::new(),
         }
     }
 
@@ -145,8 +149,8 @@ pub trait SuiteExt {
     /// Records that a kit hosts the Raft.
     fn mark_as_kit(&mut self);
 
-    /// Makes the suite fail if it is clearly worse than `baseline`.
-    fn compare_with(&mut self, baseline: Baseline);
+    /// Makes the suite fail if it is clearly worse than `baseline`, whose scenarios must run unless they are `left_out`.
+    fn compare_with(&mut self, baseline: Baseline, left_out: Vec<String>);
 }
 
 impl SuiteExt for Suite {
@@ -159,8 +163,9 @@ impl SuiteExt for Suite {
         self.is_kit = true;
     }
 
-    fn compare_with(&mut self, baseline: Baseline) {
+    fn compare_with(&mut self, baseline: Baseline, left_out: Vec<String>) {
         self.baseline = Some(baseline);
+        self.left_out_of_baseline = left_out;
     }
 }
 

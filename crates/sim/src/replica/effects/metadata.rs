@@ -71,6 +71,13 @@ impl<R: Replica> Effects<'_, R> {
         self.environment.processes[self.node.slot()].disk.is_replacement
     }
 
+    /// Returns true if an adapter that can scale its node's clock must leave it unscaled.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_real_time(&self) -> bool {
+        self.environment.timing.real_time == Some(true)
+    }
+
     /// Returns true while `fill_disk` or `fail_disk` applies to this node, for files that an adapter keeps itself.
     #[doc(hidden)]
     #[must_use]

@@ -41,6 +41,7 @@ pub(in crate::program) fn write_event(out: &mut Vec<u8>, event: &Line<'_>) -> se
         | Line::Run {}
         | Line::Pause {}
         | Line::Stacks { .. }
+        | Line::OwnTimeout {}
         | Line::Start(_)
         | Line::DiskFailed { .. }
         | Line::Reconnected { .. }

@@ -76,15 +76,25 @@ func (s *Server) delay(c choice, oneIn uint64, longest time.Duration) time.Durat
 	return s.between(c, 0, longest)
 }
 
+// delayBasis is what the delays are fractions of. In real time, they must not grow with the election timeout into
+// the latencies that a scenario measures.
+func (s *Server) delayBasis() time.Duration {
+	const maxInRealTime = 300 * time.Millisecond
+	if s.Start.RealTime && s.MaxElectionTimeout() > maxInRealTime {
+		return maxInRealTime
+	}
+	return s.MaxElectionTimeout()
+}
+
 // PauseService sometimes keeps the service from reading its next entry.
 func (s *Server) PauseService() {
-	if pause := s.delay(slowService, 8, s.MaxElectionTimeout()/4); pause > 0 {
+	if pause := s.delay(slowService, 8, s.delayBasis()/4); pause > 0 {
 		time.Sleep(pause)
 	}
 }
 
 func (s *Server) goroutineDelay() time.Duration {
-	return s.delay(lateGoroutines, 16, s.MaxElectionTimeout()/10)
+	return s.delay(lateGoroutines, 16, s.delayBasis()/10)
 }
 
 // delayGoroutines lets other events overtake a goroutine that starts, or that is about to take a mutex of raft.
