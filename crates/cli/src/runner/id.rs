@@ -117,12 +117,11 @@ pub(crate) fn files_with_test(name: &str, root: &Path) -> Vec<PathBuf> {
 }
 
 fn has_test(file: &Path, name: &str) -> bool {
-    let mentions = |text: &str, skipped_words| {
+    let mentions = |text: &str, path: &str| {
         let Ok(source) = fs::read_to_string(file) else { return false };
-        let path = file.to_string_lossy();
-        let known = BTreeSet::from_iter(words(&source).chain(words(&path)));
+        let known = BTreeSet::from_iter(words(&source).chain(words(path)));
         // Parameters and a checksum follow the first hyphen.
-        words(text.split('-').next().unwrap_or(text)).skip(skipped_words).all(|word| known.contains(word))
+        words(text.split('-').next().unwrap_or(text)).all(|word| known.contains(word))
     };
     match file.extension().and_then(|extension| extension.to_str()) {
         Some("go" | "py") => {
@@ -131,11 +130,13 @@ fn has_test(file: &Path, name: &str) -> bool {
             paths.any(|path| {
                 let parts = Vec::from_iter(path.iter().map(|part| part.to_string_lossy()));
                 let rest = name.strip_prefix(&replace_unportable(&parts.join(".")));
-                rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '-']) && mentions(rest, 0))
+                rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '-']) && mentions(rest, ""))
             })
         }
         // The first word can be the name of a crate, which its source need not mention.
-        Some("rs" | "java") => name.contains('.') && mentions(name, 1),
+        Some("rs" | "java") => {
+            name.split_once('.').is_some_and(|(_, rest)| mentions(rest, &file.to_string_lossy()))
+        }
         _ => false,
     }
 }
