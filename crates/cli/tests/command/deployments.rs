@@ -53,7 +53,8 @@ fn failure_under_faults_that_degrade_is_shrunk_and_reproduced() {
 #[test]
 fn suite_keeps_its_timeouts_under_a_preset() {
     let folder = temp_dir("preset-suite");
-    let arguments = ["test", "--set", "preset=consul", "-k", "split-brain", "-k", "deaf-leader"];
+    let arguments =
+        ["test", "--no-project", "--set", "preset=consul", "-k", "split-brain", "-k", "deaf-leader"];
     let output = whitewater(&[&arguments[..], &["--report-dir", path_str(&folder)]].concat());
     assert!(output.status.success(), "{}", stdout(&output));
 }

@@ -258,7 +258,7 @@ fn commit_without_any_ack_is_blamed_after_a_pre_vote() {
 fn regressions_after_a_failed_test_get_no_advice_on_folders() {
     let folder = Folder::new("regressions", r#""run_for": "1s""#);
     folder.expect(1, "test --bug forgets-vote --fail-fast", &[]);
-    assert!(!folder.expect(0, "test --regressions", &[]).contains("another campaign"));
+    assert!(!folder.expect(0, "test --no-project --regressions", &[]).contains("another campaign"));
 }
 
 #[test]
@@ -543,7 +543,7 @@ fn plain_scenario_among_the_regressions_is_judged_as_by_run() {
         std::fs::create_dir_all(&regressions).unwrap();
         std::fs::copy(folder.0.join("a.json"), regressions.join("a.json")).unwrap();
         folder.expect(exit_code, "run a.json", &[]);
-        let text = folder.expect(exit_code, "test --regressions", &[]);
+        let text = folder.expect(exit_code, "test --no-project --regressions", &[]);
         assert!(!text.contains("violates"), "{text}");
     }
 }

@@ -28,7 +28,8 @@ fn run_json(folder: &Path, command_line: &str) -> Value {
 fn merged_shards_equal_an_unsharded_run() {
     for (bug_flag, expected_code) in [("", 0), (" --bug forgets-vote", 1)] {
         let folder = temp_dir("suite-shards");
-        let command_line = format!("test -k small -k reads --budget 100000 --no-shrink{bug_flag}");
+        let command_line =
+            format!("test --no-project -k small -k reads --budget 100000 --no-shrink{bug_flag}");
         for shard in 1..=2 {
             run_cli(&folder, &format!("{command_line} -j3 --shard {shard}/2 --report-dir shards/{shard}"));
         }
@@ -178,7 +179,7 @@ fn failing_suite_run_from_a_rust_test_panics_with_the_failure_report() {
 #[ignore = "slow"]
 fn failure_under_command_line_overrides_is_not_saved_as_a_regression() {
     let folder = temp_dir("suite-selection");
-    let command_line = "test -k small --budget 100000 --no-shrink";
+    let command_line = "test --no-project -k small --budget 100000 --no-shrink";
     let seed_range_of = |command_line: &str| run_json(&folder, command_line)["scenarios"][0]["seeds"].take();
     assert_eq!(seed_range_of(&format!("{command_line} --set nodes=5")), seed_range_of(command_line));
     assert_eq!(run_json(&folder, &format!("{command_line} --set network.latency=2s --fail-fast"))["exit"], 3);
