@@ -166,7 +166,7 @@ def main() -> None:
     check("unforceable", forced, 2, "`timeout` has no effect")
     check("unforceable", "explore", 2, "`timeout` has no effect")
     chaos = '--set chaos=[{"every":"20ms","pick":[{"do":{"timeout":{"node":"n2"}}}]}]'
-    check("unforceable", f"{forced} {chaos}", 0, "`timeout` has no effect")
+    check("unforceable", f"{forced} {chaos}", 3, "`timeout` has no effect")
 
 
 if __name__ == "__main__":

@@ -2,7 +2,7 @@
 
 use crate::baseline::rule::{MIN_SEEDS, can_tell_apart, is_clearly_higher, median};
 use crate::baseline::{
-    Baseline, RecordedScenario, is_suite_scenario, takes_part_in_baseline, values_with_seeds,
+    Baseline, Pace, RecordedScenario, is_suite_scenario, takes_part_in_baseline, values_with_seeds,
 };
 use crate::sections::measures::format_short;
 use crate::subject::{Subject, shell_quote};
@@ -118,14 +118,18 @@ impl BaselineComparison {
         comparison
     }
 
-    /// What gets worse if `results` replace the values of `baseline`, even in a scenario that has changed.
-    pub(crate) fn worse_than(baseline: &Baseline, results: &[(&Subject, &Summary)]) -> Vec<Change> {
+    /// What gets worse if `results`, which ran at `pace`, replace the values of `baseline`, even in a scenario that has changed.
+    pub(crate) fn worse_than(
+        baseline: &Baseline,
+        pace: Pace,
+        results: &[(&Subject, &Summary)],
+    ) -> Vec<Change> {
         let mut comparison = Self::default();
         for &(subject, summary) in results {
             let Some(recorded) = baseline.scenarios.get(&subject.name) else { continue };
             comparison.compare_scenario(recorded, subject, summary);
             // The suite lowers its load for a slower system, which changes the rates and the counts.
-            if is_suite_scenario(subject) && !recorded.has_setup_of(subject) {
+            if is_suite_scenario(subject) && pace.time_scale != baseline.time_scale {
                 comparison.worse.retain(|change| {
                     change.scenario != subject.name || change.statistic.measure.quantity() == Quantity::Time
                 });

@@ -148,7 +148,7 @@ impl BaselineUse {
             slot.update(|stored| {
                 let mut baseline = Baseline::new(pace);
                 if let Some(stored) = stored.map(without_outdated_scenarios) {
-                    worse = report.describe_worse_than(&stored);
+                    worse = report.describe_worse_than(&stored, pace);
                     // These keep their values, also those that were recorded meanwhile.
                     baseline.keep_from(&stored, is_left_out);
                 }

@@ -1,8 +1,8 @@
 //! What a result says about its comparison with a baseline.
 
-use crate::baseline::Baseline;
 use crate::baseline::comparison::{BaselineComparison, Change, Gap};
 use crate::baseline::rule::{MIN_FACTOR, MIN_SEEDS};
+use crate::baseline::{Baseline, Pace};
 use crate::encoding::big_numbers::DecimalString;
 use crate::outcome::failure_items::FailureItem;
 use crate::outcome::items::{Item, ItemKind, Request};
@@ -123,10 +123,10 @@ impl TestReport {
         self.record_command("--record-baseline") + &system.unwrap_or_default()
     }
 
-    /// A line for each measure that gets worse if this report's results replace those of `baseline`.
+    /// A line for each measure that gets worse if this report's results, which ran at `pace`, replace those of `baseline`.
     #[must_use]
-    pub fn describe_worse_than(&self, baseline: &Baseline) -> Vec<String> {
-        let changes = BaselineComparison::worse_than(baseline, &self.record.results());
+    pub fn describe_worse_than(&self, baseline: &Baseline, pace: Pace) -> Vec<String> {
+        let changes = BaselineComparison::worse_than(baseline, pace, &self.record.results());
         changes
             .iter()
             .map(|change| format!("{}, {}", printable(&change.scenario), describe_change(change)))
