@@ -14,7 +14,7 @@ use crate::failures::group::FailureGroup;
 use crate::jobs::batch::{Batch, Overrides, RunnerFactory};
 use crate::jobs::seeds::SeedRange;
 use crate::recording::window::failure_step;
-use crate::runner::run::{RunOptions, run};
+use crate::runner::run::{RunOptions, run_with_causes};
 use crate::seed::{Keep, SeedRequest, run_seed};
 use crate::summary::{ScenarioStatus, Summary};
 use std::env;
@@ -28,8 +28,11 @@ use std::sync::atomic::AtomicBool;
 use std::thread::available_parallelism;
 use whitewater_built_in::ALL as BUILT_IN;
 use whitewater_check::finding::specific_heading;
+use whitewater_scenario::internal::{ScenarioExt, VARIANT_PATH};
 use whitewater_scenario::scenario::encoding::decode;
+use whitewater_scenario::scenario::setting::Setting;
 use whitewater_scenario::scenario::{Scenario, Seeds};
+use whitewater_sim::internal::NoEffect;
 use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::Verdict;
 
@@ -81,20 +84,35 @@ impl<'a> Trial<'a> {
         Self { command: replay_command, ..self }
     }
 
-    /// Runs every seed twice, on all cores, and asserts that all runs pass. The environment variable
+    /// Runs every seed of the scenario and of its variants twice, on all cores, and asserts that all runs pass. The environment variable
     /// [`SEEDS_ENV_VAR`] can extend the range with more seeds.
     ///
     /// # Panics
     ///
     /// Panics if [`SEEDS_ENV_VAR`] is not a number, the scenario cannot be read, the system rejects the
-    /// scenario, a run fails, or two runs of one seed differ. The last line of the message is a command
+    /// scenario, a run fails, a fault of the file has no effect in any run, or two runs of one seed differ. The last line of the message is a command
     /// that reproduces the failure, from the saved run if one could be written.
     #[track_caller]
     pub fn assert_holds(&self) -> Summary {
         let scenario_text =
             read_scenario(self.scenario).unwrap_or_else(|error| panic!("{}: {error}", self.scenario));
-        let scenario =
-            Scenario::parse(self.scenario, &scenario_text).unwrap_or_else(|errors| panic!("{}", errors[0]));
+        let parse = |settings: &[Setting]| {
+            Scenario::parse_with(self.scenario, &scenario_text, settings)
+                .unwrap_or_else(|errors| panic!("{}", errors[0]))
+        };
+        let scenario = parse(&[]);
+        let is_built_in = BUILT_IN.iter().any(|built_in| built_in.text == scenario_text);
+        let summary = self.assert_scenario_holds(&scenario, is_built_in);
+        for name in scenario.variants() {
+            let selection =
+                Setting::parse(&format!("{VARIANT_PATH}={}", serde_json::Value::from(name.as_str())));
+            self.assert_scenario_holds(&parse(&[selection.expect("the value is JSON")]), is_built_in);
+        }
+        summary
+    }
+
+    #[track_caller]
+    fn assert_scenario_holds(&self, scenario: &Scenario, is_built_in: bool) -> Summary {
         let seeds = match scenario.seeds() {
             Seeds::Fixed(seed) => SeedRange::single(seed),
             Seeds::Free(_) => {
@@ -105,18 +123,34 @@ impl<'a> Trial<'a> {
             }
         };
         let overrides = Overrides { system: Some(self.system.to_owned()), bug: None };
-        let batch = Batch { scenario: &scenario, seeds, overrides: &overrides, runner: self.runner };
+        let batch = Batch { scenario, seeds, overrides: &overrides, runner: self.runner };
         if let Some(error) = batch.unsupported_reason() {
             panic!("{}: {error}", self.scenario);
         }
         let threads = available_parallelism().map_or(1, usize::from);
         let options = RunOptions { settings: Settings::default(), twice: true, tells_why: false, threads };
-        let summary = run(&[batch], &options, &AtomicBool::new(false), &mut |_| ()).swap_remove(0);
+        let (mut summaries, causes) =
+            run_with_causes(&[batch], &options, &AtomicBool::new(false), &mut |_| ());
+        let summary = summaries.swap_remove(0);
         // Fail the test if the system rejected any seed, because a passing test prints nothing and the
         // skipped seeds would go unnoticed.
         let all_passed = summary.evaluate_strictly(batch.scenario).status() == ScenarioStatus::Held
             && summary.refused.is_none();
         assert!(all_passed, "{}", self.failure_message(&batch, &summary));
+        // A run that ends with an expected violation may not have reached its faults.
+        let effects =
+            causes.effects.get(scenario.text()).filter(|effects| !is_built_in && effects.complete_runs > 0);
+        assert!(
+            effects
+                .iter()
+                .flat_map(|effects| &effects.no_effect)
+                .all(|action| action.reason == NoEffect::Disabled),
+            "a fault of {0} had no effect in any run\nto see why: {1} run {0} --system {2} --seeds {3}",
+            self.scenario,
+            self.command,
+            self.system,
+            seeds.to_argument()
+        );
         summary
     }
 

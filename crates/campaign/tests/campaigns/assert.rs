@@ -138,3 +138,11 @@ fn trial_builder_matches_struct_literal() {
         format!("{trial_from_literal:?}")
     );
 }
+
+#[test]
+fn failing_variant_and_fault_without_effect_fail_a_trial() {
+    let variants = r#""variants": { "unsafe": { "bug": "truncates-matching" } }"#;
+    assert!(failure_message(&write_scenario("variant", variants)).contains("seeds violate a property"));
+    let idle = r#""timeline": [{ "at": "500ms", "do": { "restart": { "node": "n1" } } }]"#;
+    assert!(failure_message(&write_scenario("idle", idle)).contains("had no effect in any run"));
+}
