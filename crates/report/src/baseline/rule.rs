@@ -12,9 +12,9 @@ const ERROR_RATE: f64 = 1e-4;
 /// With fewer values on each side, not even a complete separation passes the rank test.
 pub(crate) const MIN_SEEDS: u64 = 8;
 
-/// The middle one of sorted values, or the upper of the two.
+/// The middle one of sorted values, or the lower of the two, as for every p50.
 pub(crate) fn median<T: Copy>(sorted: &[T]) -> T {
-    sorted[sorted.len() / 2]
+    sorted[(sorted.len() - 1) / 2]
 }
 
 /// Returns true if sets of these sizes pass the rank test when they are completely separated.
