@@ -19,7 +19,7 @@ pub use crate::sightings::{SeenMessage, Sighting};
 pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind, expectation_title};
 pub use crate::verdict::measured::{
     EarlyEnd, has_late_commits, has_late_condition, is_known_failure, is_unmet_cause, read_unmet_fact,
-    unexpected_stall, unmet_fact,
+    unexpected_stall, unmet_cause, unmet_fact,
 };
 pub use crate::world::expectations::claim_key;
 

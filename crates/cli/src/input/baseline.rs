@@ -5,14 +5,12 @@ use crate::error::CliError;
 use crate::files::error::FileError;
 use crate::files::read_committed_file;
 use crate::output::write_error;
-use crate::project::Project;
 use crate::project::identity::{Claim, Home, Identity};
+use crate::project::{BASELINE_FILE_NAME, Project};
 use std::path::{Path, PathBuf};
 use whitewater_campaign::atomic_file;
 use whitewater_report::internal::{Baseline, BaselineError, BaselineFile};
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
-
-pub(crate) const BASELINE_FILE_NAME: &str = "whitewater-baseline.json";
 
 /// Where the baseline of one system is kept. Other tests and other project files share the file.
 ///

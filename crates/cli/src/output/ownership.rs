@@ -3,7 +3,7 @@
 use crate::error::CliError;
 use crate::files::file_kind::{describe_non_scenario, is_scenario};
 use crate::files::read_generated_file;
-use crate::project::Project;
+use crate::project::{BASELINE_FILE_NAME, Project};
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -92,7 +92,7 @@ fn describe_precious(file: &Path) -> Option<&'static str> {
     let has_settings = || text.lines().any(|line| line.contains('=') && !line.starts_with('#'));
     if extension == "toml" || has_settings() && Project::read(&file, &[]).is_ok() {
         Some("a project file")
-    } else if file.ends_with(crate::input::baseline::BASELINE_FILE_NAME)
+    } else if file.ends_with(BASELINE_FILE_NAME)
         || has_field("systems") && text.contains("\"whitewater/baseline\"")
     {
         Some("a baseline")

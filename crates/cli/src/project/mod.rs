@@ -31,6 +31,9 @@ pub(crate) use parse::DEFAULT_REGRESSIONS_DIR;
 /// The name of the project file.
 pub(crate) const FILE_NAME: &str = "whitewater.toml";
 
+/// The baselines are beside the project file.
+pub(crate) const BASELINE_FILE_NAME: &str = "whitewater-baseline.json";
+
 /// A parsed `whitewater.toml`. Paths in the file have been converted to be valid from the current
 /// directory.
 #[derive(Clone, Debug)]

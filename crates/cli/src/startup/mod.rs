@@ -12,7 +12,6 @@ use crate::commands::new::write::relative_path;
 use crate::error::CliError;
 use crate::files::error::FileError;
 use crate::files::find_single_scenario;
-use crate::input::baseline::BASELINE_FILE_NAME;
 use crate::input::systems::select_system;
 use crate::output::invalidate::invalidate_previous_results;
 use crate::output::report_folder::ReportFolder;
@@ -22,7 +21,7 @@ use crate::project::discover::{
     MAX_DIR_ENTRIES_TO_SCAN, discover_project_file, project_above, repository_root,
 };
 use crate::project::identity::Identity;
-use crate::project::{DEFAULT_REGRESSIONS_DIR, FILE_NAME, Project};
+use crate::project::{BASELINE_FILE_NAME, DEFAULT_REGRESSIONS_DIR, FILE_NAME, Project};
 use crate::runner::id::{TestId, name_as_typed};
 use crate::startup::build::run_build_command;
 use crate::startup::latest_failure::select_worst_failure;

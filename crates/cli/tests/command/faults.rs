@@ -40,7 +40,7 @@ fn short_fault_ends_a_long_one_only_without_compose_faults() {
         assert_says(&output_of(&folder, "run a.json", 3), &["expected max downtime at most 2.000s"]);
         let text = output_of(&folder, "run a.json --set expect=[]", 3);
         assert_says(&text, &["UNDECIDED timeline[1] of a it had no effect"]);
-        output_of(&folder, "run a.json --set compose_faults=false", 0);
+        output_of(&folder, "replay a.json --seed 1 --set compose_faults=false", 0);
     }
 }
 

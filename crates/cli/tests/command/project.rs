@@ -215,7 +215,7 @@ fn project_options_limit_the_restarts_of_built_in_scenarios() {
 
 #[test]
 fn test_says_why_it_skips_the_operations_campaign() {
-    let output = assert_exit(&create_project("operations", ""), "test -k first-leader --budget 1", 0);
+    let output = assert_exit(&create_project("operations", ""), "test -k first-leader --budget 1 -v", 0);
     assert_contains_all(&output, &["suite/operations skipped", "`Ability::DetectsEmptyDisk`"]);
     let output = assert_exit(&create_project("operations-by-name", ""), "fuzz suite/operations", 2);
     assert_contains_all(&output, &["needs detection of an empty or outdated disk"]);
@@ -229,7 +229,7 @@ fn assuming_ordered_writes_disables_reordering_of_unsynced_writes() {
     assert!(export_trace("") == export_trace("--no-project --set disk.crash_leaves=some"));
     assert!(export_trace("") != export_trace("--no-project"));
     assert_contains_all(
-        &assert_exit(&folder, "test -k disorder --budget 1", 0),
+        &assert_exit(&folder, "test -k disorder --budget 1 -v", 0),
         &["not tested: reordering of unsynced writes"],
     );
 }

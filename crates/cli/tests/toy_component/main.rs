@@ -39,7 +39,8 @@ impl Project {
     #[track_caller]
     fn expect(&self, line: &str, exit: u8, text: &str) -> String {
         self.write("output", "");
-        let line = format!("whitewater {line} -q --project @ -o @output");
+        let quiet = if line.ends_with(" -v") { "" } else { " -q" };
+        let line = format!("whitewater {line}{quiet} --project @ -o @output");
         let to_argument = |word: &str| {
             word.strip_prefix('@').map_or(OsString::from(word), |name| self.0.path().join(name).into())
         };
@@ -104,10 +105,10 @@ fn regression_of_another_component_says_that_it_fails_differently() {
 }
 
 #[test]
-fn only_a_whole_test_suggests_removing_a_known_failure() {
+fn only_a_whole_test_requires_removing_a_known_failure() {
     let project = Project::new("broken");
     project.expect("test --record-known-failures", 0, "10 with known failures");
-    project.expect("test", 0, "(limit ");
+    project.expect("test -v", 0, "(limit ");
     project.expect("fuzz suite --seeds 20", 0, "limits apply only to");
     project.expect("fuzz suite --seeds 2,12", 0, "every run of toy/sums had a known failure");
     assert!(
@@ -116,7 +117,8 @@ fn only_a_whole_test_suggests_removing_a_known_failure() {
             .contains("<skipped message=\"2 of 2 runs had known failures")
     );
     project.write("build.txt", "correct");
-    project.expect("test", 0, "remove it if fixed");
+    project.expect("test", 3, "it no longer occurs");
+    project.expect("fuzz suite --seeds 20", 0, "did not occur");
     let entry = "[[known_failure]]\nproperty = 'progress'\ncause = 'a'\nreason = 'b'\nruns = 1\nbudget = 9\n";
     project.write("whitewater.toml", &(project.read("whitewater.toml") + entry));
     let output = project.expect("run election/first-leader", 0, "2 known failures did not occur");
@@ -180,7 +182,7 @@ fn resumed_campaign_repeats_only_the_reference_runs() {
         project.write("stop-25", "");
         project.expect("test -j 1", 130, "76 unfinished");
         project.write("seeds", "");
-        project.expect("test -j 1 --resume", exit, "24 runs of the toy adder came from a checkpoint");
+        project.expect("test -j 1 --resume -v", exit, "24 runs of the toy adder came from a checkpoint");
         let seeds = Vec::from_iter(project.read("seeds").lines().map(|line| line.parse::<u64>().unwrap()));
         assert_eq!(seeds, [repeated_seeds, &Vec::from_iter(25..=100)].concat());
         for field in ["toy", "causes", "regressions"] {

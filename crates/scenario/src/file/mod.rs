@@ -152,13 +152,13 @@ pub(crate) struct ScenarioFile {
     /// Additional assertions about the run.
     #[serde(default)]
     pub(crate) expect: Vec<Expectation>,
-    /// Named sets of overrides, which `run` compares on the same seeds. Each maps a path or a short name, as
-    /// in `--set`, to its value. `--set variant=NAME` selects one.
+    /// Named sets of overrides, which `run` compares on the same seeds, and which `fuzz` and `test` run too. Each maps a
+    /// path or a short name, as in `--set`, to its value. `--set variant=NAME` selects one.
     #[serde(default)]
     #[schemars(extend("examples" = [{"plain": {}, "pre-vote": {"pre_vote": true}}]))]
     pub(crate) variants: BTreeMap<String, BTreeMap<String, serde_json::Value>>,
     /// How many runs it takes for a missed `sometimes` or `measured` to fail the scenario. With fewer, it is
-    /// reported as not checked. Ignored for a fixed seed, and for a bound on the max or the min.
+    /// undecided. Ignored for a fixed seed, and for a bound on the max or the min.
     /// Default: 20 with `chaos`; otherwise 2 for
     /// `sometimes` and 1 for `measured`.
     #[schemars(extend("minimum" = 1, "maximum" = 1_000_000))]

@@ -108,8 +108,9 @@ impl<S: System> Simulation<S> {
         if usual.outcome() == Outcome::Held && (has_failed || has_missed) || is_cut_short(&repeated) {
             return Ok(Answers { variant, ..Answers::default() });
         }
-        let is_of_result =
-            |cause: &Cause| repeated.expected.iter().any(|result| *cause == unmet_cause(result, &plan.name));
+        let is_of_result = |cause: &Cause| {
+            repeated.expected.iter().any(|result| *cause == unmet_cause(&result.what, &plan.name))
+        };
         let causes = Vec::from_iter(self.last_run.causes.drain(..).filter(is_of_result));
         Ok(Answers { variant: CheckVariant::Usual, results: repeated.expected, causes })
     }

@@ -113,8 +113,9 @@ pub fn unexpected_stall(verdict: &Verdict) -> Option<&Finding> {
 }
 
 /// The cause under which an unmet expectation of `scenario` is a known failure.
-pub(crate) fn unmet_cause(result: &ExpectationResult, scenario: &str) -> Cause {
-    Cause::new(Property::Progress, &format!("{UNMET_CAUSE_PREFIX}{}` in {scenario}", result.what))
+#[must_use]
+pub fn unmet_cause(key: &str, scenario: &str) -> Cause {
+    Cause::new(Property::Progress, &format!("{UNMET_CAUSE_PREFIX}{key}` in {scenario}"))
 }
 
 /// Returns true if a cause under `progress` is an unmet expectation rather than a stall.

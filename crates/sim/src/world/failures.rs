@@ -87,7 +87,7 @@ impl<S: System> World<S> {
                 );
                 result.held = match stopped_by_failure && !is_invariant {
                     true => violation.is_none() && reported_stall.is_none(),
-                    false => !record_cause(unmet_cause(result, &self.plan.name)),
+                    false => !record_cause(unmet_cause(&result.what, &self.plan.name)),
                 };
                 result.measured += if result.held { KNOWN_FAILURE_SUFFIX } else { "" };
             }

@@ -3,7 +3,7 @@
 use crate::args::choices::{OutputFormat, ShrinkFormat, TraceDetail};
 use crate::args::{CliCommand, GlobalArgs, ReplayArgs, RunSelector};
 use crate::atomic_file::{prepare_folder, write};
-use crate::commands::shrink::prepare_output;
+use crate::campaign::retry::regressions::shrinking::prepare_output;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::report_folder::write_and_return_path;

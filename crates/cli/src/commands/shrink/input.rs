@@ -2,15 +2,13 @@
 
 use crate::args::{GlobalArgs, ShrinkArgs};
 use crate::atomic_file::write;
-use crate::campaign::retry::regressions::folder::{is_regression, unshrunk_run_path};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::load::LoadedScenario;
 use crate::input::single_run::usage_error;
-use crate::output::ownership::is_foreign;
-use crate::output::{eprint, refuse_to_overwrite_input, write_error};
+use crate::output::{refuse_to_overwrite_input, write_error};
 use crate::replay::selection::SelectedRun;
-use std::fs::{self, create_dir_all};
+use std::fs::create_dir_all;
 use std::path::{Path, PathBuf};
 use std::slice;
 use whitewater_campaign::capsule::capsule;
@@ -48,39 +46,6 @@ pub(super) fn output_path(
         refuse_to_overwrite_input(Some(path), slice::from_ref(&args.which.file))?;
     }
     Ok(path.clone())
-}
-
-/// Checks that the shrunk run of `input` may replace `output`. A regression's smaller run may miss the next bug of
-/// its kind, so the run that found the failure is first copied to `NAME.original.json`, which `test` retries too.
-pub(crate) fn prepare_output(
-    input: &Path,
-    output: &Path,
-    is_unshrunk: bool,
-    global_args: &GlobalArgs,
-) -> Result<(), CliError> {
-    let is_in_place = output.canonicalize().is_ok_and(|output| input.canonicalize().ok() == Some(output));
-    let is_regression = is_regression(output, global_args);
-    let refuse = |reason: &str| {
-        let message = format!("refusing to overwrite {}: {reason}", output.display());
-        Err(CliError::usage(message).with_help("name another file with -o"))
-    };
-    if !is_in_place && is_regression {
-        return refuse("it is a regression");
-    }
-    if !is_in_place && is_foreign(output) {
-        return refuse("it is not a capsule");
-    }
-    if is_regression && output.to_string_lossy().ends_with(".original.json") {
-        return refuse("it is the original of a regression");
-    }
-    let original = unshrunk_run_path(output);
-    if is_regression && is_unshrunk && original.symlink_metadata().is_err() {
-        fs::read(output)
-            .and_then(|bytes| write(&original, bytes))
-            .map_err(|error| write_error(&original.display().to_string(), &error))?;
-        eprint(format_args!("kept the original as {}", original.display()));
-    }
-    Ok(())
 }
 
 fn unused_path(selection: &SelectedRun, global_args: &GlobalArgs) -> PathBuf {

@@ -3,10 +3,9 @@
 
 mod input;
 
-pub(crate) use input::prepare_output;
-
 use crate::args::choices::ShrinkFormat;
 use crate::args::{GlobalArgs, ShrinkArgs};
+use crate::campaign::retry::regressions::shrinking::prepare_output;
 use crate::campaign::shrink::ShrinkableCapsule;
 use crate::error::CliError;
 use crate::exit::Exit;

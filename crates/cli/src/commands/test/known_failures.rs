@@ -104,12 +104,7 @@ fn update_known_failure_tables(
     let mut document: DocumentMut =
         text_without_bom.parse().map_err(|error: toml_edit::TomlError| error.message().to_owned())?;
     let inline_comments = inline_list_comments(&document);
-    let mut tables = match document.remove(KNOWN_FAILURE_KEY).map(Item::into_array_of_tables) {
-        Some(Ok(tables)) => tables,
-        None => ArrayOfTables::new(),
-        Some(Err(item)) if item.as_array().is_some_and(toml_edit::Array::is_empty) => ArrayOfTables::new(),
-        Some(Err(_)) => return Err(format!("write each known failure as a table `[[{KNOWN_FAILURE_KEY}]]`")),
-    };
+    let mut tables = take_tables(&mut document)?;
     let mut unlisted_causes: BTreeMap<&Cause, u64> = cause_counts
         .new
         .iter()
@@ -174,6 +169,18 @@ fn update_known_failure_tables(
     let new_text = document.to_string().replace("\r\n", "\n");
     let new_text = if text_without_bom.contains("\r\n") { new_text.replace('\n', "\r\n") } else { new_text };
     Ok((format!("{}{new_text}", &text[..text.len() - text_without_bom.len()]), change_messages))
+}
+
+/// Removes the known failures from the document, in whichever form they are written.
+fn take_tables(document: &mut DocumentMut) -> Result<ArrayOfTables, String> {
+    match document.remove(KNOWN_FAILURE_KEY).map(Item::into_array_of_tables) {
+        Some(Ok(tables)) => Ok(tables),
+        None => Ok(ArrayOfTables::new()),
+        Some(Err(item)) if item.as_array().is_some_and(toml_edit::Array::is_empty) => {
+            Ok(ArrayOfTables::new())
+        }
+        Some(Err(_)) => Err(format!("write each known failure as a table `[[{KNOWN_FAILURE_KEY}]]`")),
+    }
 }
 
 /// Returns true if a recording with this budget, in which an entry's failure has not occurred, removes the entry. A smaller

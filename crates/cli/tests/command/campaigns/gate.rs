@@ -58,7 +58,7 @@ fn broken_cases() -> Vec<Case> {
             ("fault", "chaos"),
         ),
         Case {
-            args: "--system noraft",
+            prepare: |project| project.replace("whitewater.toml", "'whitewater'", "'noraft'"),
             ..in_scenario("unsupported", transfer.to_owned(), ("scenario", "cannot run"))
         },
         Case {
@@ -289,7 +289,8 @@ fn skip_sets_a_broken_scenario_and_its_variants_aside() {
     for case in broken_cases().into_iter().filter(|case| case.is_in_scenario) {
         let tables = format!("{}[profile.default]\nbudget = 1\nskip = ['mine']\n", case.tables);
         let project = Project::new("skip", &case.fields, &tables);
-        let (code, output, errors) = project.run(&format!("test -k mine --format json {}", case.args));
+        (case.prepare)(&project);
+        let (code, output, errors) = project.run("test -k mine --format json");
         assert_eq!(code, 0, "{}\n{output}{errors}", case.name);
         let document: Value = serde_json::from_str(&output).unwrap();
         let items = document["result"]["items"].as_array().unwrap();

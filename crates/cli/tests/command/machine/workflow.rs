@@ -198,7 +198,7 @@ fn option_names_the_machine_in_suggested_commands() {
 #[test]
 #[ignore = "the next test starts it, and expects it to fail"]
 fn queue_under_cargo_test() {
-    whitewater_cli::assert_machine::<queue::Queue<false>>(&["--only", "replicas", "--budget", "20000"]);
+    whitewater_cli::assert_machine::<queue::Queue<false>>(&["--only", "replicas", "--budget", "20000", "-v"]);
 }
 
 #[test]

@@ -245,6 +245,7 @@ fn request_for(scenario: &str, measure: Option<&str>) -> Request {
 fn worse_problem(change: &Change) -> FailureItem {
     let title = format!("{} is worse than the baseline", printable(&change.scenario));
     FailureItem {
+        qualifier: format!(": {}", change.statistic.key()),
         example_run: format!("seed {}", change.seed),
         replay_command: Some(change.command.clone()),
         ..FailureItem::new(Status::Unmet, title, describe_change(change))

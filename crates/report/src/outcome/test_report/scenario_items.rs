@@ -14,7 +14,7 @@ use whitewater_campaign::internal::{
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_scenario::plan::Plan;
-use whitewater_sim::internal::{ExpectationKind, NoEffect, expectation_title};
+use whitewater_sim::internal::{ExpectationKind, NoEffect, expectation_title, unmet_cause};
 
 const LEFT_TO_MERGE: &str = "`merge` decides it";
 const NEEDS_SEVERAL_SEEDS: &str = "one seed does not decide it";
@@ -115,15 +115,17 @@ impl ScenarioResult<'_> {
     pub(super) fn may_leave_open(&self, expectation: &EvaluatedExpectation<'_>) -> bool {
         // The `sometimes` of a built-in scenario is our goal for its coverage, and no claim about the user's system.
         let is_coverage_goal = !self.subject.requires_expectations() && expectation.bound.is_none();
-        is_coverage_goal || self.is_single_run() || !self.summary.is_complete()
+        // A scenario that has failed or is unfinished is no pass anyway, except in a shard.
+        let has_passed = self.summary.evaluate(&self.subject.scenario).status() == ScenarioStatus::Held;
+        is_coverage_goal || self.is_single_run() || !has_passed
     }
 
     fn expectation_item(&self, expectation: &EvaluatedExpectation<'_>, has_passed: bool) -> Option<Item> {
         let Self { report, subject, summary, .. } = *self;
         let name = format!("expectation `{}` of {}", expectation_title(expectation.key), subject.name);
         let request = self.request(ItemKind::Expectation, name);
-        let cause_text = format!("unmet `{}` in {}", expectation.key, subject.scenario.name());
-        let is_known = report.causes.known.keys().any(|cause| cause.text() == cause_text);
+        let is_known =
+            report.causes.known.contains_key(&unmet_cause(expectation.key, subject.scenario.name()));
         let met = format!("met in {}", pluralize(expectation.counts.met, "run"));
         let measured = expectation.result.as_ref().map(|result| result.measured.clone());
         let item = match expectation.status {

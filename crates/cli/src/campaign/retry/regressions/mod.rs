@@ -9,6 +9,7 @@
 pub(crate) mod folder;
 mod run;
 mod saving;
+pub(crate) mod shrinking;
 
 pub(crate) use run::{RegressionResults, RegressionTarget, run_regressions};
 pub(crate) use saving::save_regressions;
