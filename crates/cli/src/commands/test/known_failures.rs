@@ -300,7 +300,7 @@ mod tests {
             );
             let frequency_of = |_: &Cause, runs| Some(FailureFrequency::new(runs, 700));
             let (new_text, messages) =
-                update_known_failure_tables(&text, None, &cause_counts(&[]), frequency_of).unwrap();
+                update_known_failure_tables(&text, &[None], &cause_counts(&[]), frequency_of).unwrap();
             assert!(new_text.contains("program = 'x'"), "{new_text}");
             assert_eq!(!new_text.contains("cause"), is_removed, "{new_text}");
             assert_eq!(messages == ["removed progress: a (it no longer occurs)"], is_removed, "{messages:?}");
