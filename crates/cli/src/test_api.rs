@@ -1,7 +1,7 @@
 //! `whitewater test` as functions for `cargo test`.
 
-use crate::args::TestedPart;
 use crate::exit::Exit;
+use crate::project::TestedPart;
 use std::ffi::OsString;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;

@@ -1,6 +1,7 @@
 //! The global options that name a state machine or a log store.
 
 use crate::args::GlobalArgs;
+use crate::project::TestedPart;
 use clap::{Args, ValueHint};
 use std::path::PathBuf;
 use whitewater_components::internal::{ComponentCommand, ComponentKind, kinds};
@@ -31,13 +32,6 @@ impl ComponentFlags {
         let format_flag = |flag: String| Some(format!(" {flag} {}", shell_quote(self.line(&flag)?)));
         kinds().flat_map(|kind| kind.flags()).filter_map(format_flag).collect()
     }
-}
-
-/// The part of a project that one test function tests. The other parts have functions of their own.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum TestedPart {
-    Cluster,
-    Component(ComponentKind),
 }
 
 /// Starts a test of the user's test runner as the program under test.

@@ -18,7 +18,7 @@ mod tools;
 mod values;
 mod vary;
 
-pub(crate) use component::{TestCommand, TestedPart};
+pub(crate) use component::TestCommand;
 pub(crate) use explore::ExploreArgs;
 pub(crate) use github::GithubEnv;
 pub(crate) use groups::{OverrideArgs, RunOutputArgs, RunSelector, SharedRunArgs, SingleRunArgs, ThreadArgs};
@@ -40,7 +40,7 @@ pub(crate) use vary::Axis;
 use crate::args::choices::{ColorMode, ProgressMode};
 use crate::args::component::ComponentFlags;
 use crate::args::project::ProjectFlags;
-use crate::project::Project;
+use crate::project::{Project, TestedPart};
 use crate::timeouts::Timeouts;
 use clap::{Arg, Args as ClapArgs, Command, CommandFactory, Parser, Subcommand, ValueHint};
 use std::collections::BTreeMap;

@@ -3,8 +3,8 @@
 
 use crate::atomic_file::write;
 use crate::campaign::retry::saved_failures::RetriedCapsule;
+use crate::files::paths::file_name;
 use crate::files::read_generated_file;
-use crate::output::capsule_store::file_name;
 use crate::output::ownership::require_own;
 use crate::output::report_folder::ReportFolder;
 use std::io::{self, ErrorKind};

@@ -6,6 +6,7 @@
 pub(crate) mod error;
 pub(crate) mod file_kind;
 pub(crate) mod names;
+pub(crate) mod paths;
 
 use crate::files::error::FileError;
 use crate::files::file_kind::is_scenario;

@@ -1,10 +1,10 @@
 //! Finds, reads and writes the baseline of the Raft under test, in a `whitewater-baseline.json`.
 
-use crate::args::TestedPart;
 use crate::error::CliError;
 use crate::files::error::FileError;
 use crate::files::read_committed_file;
 use crate::output::write_error;
+use crate::project::TestedPart;
 use crate::project::identity::{Claim, Home, Identity};
 use crate::project::{BASELINE_FILE_NAME, Project};
 use std::path::{Path, PathBuf};

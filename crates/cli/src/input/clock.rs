@@ -4,7 +4,7 @@
 
 use whitewater_scenario::duration::DisplayDuration;
 use whitewater_scenario::internal::{measures_something, preset_of};
-use whitewater_scenario::plan::{Expect, Timing};
+use whitewater_scenario::plan::Expect;
 use whitewater_scenario::scenario::setting::Setting;
 use whitewater_scenario::scenario::{Scenario, Seeds, top_level_fields};
 use whitewater_systems::program;
@@ -38,11 +38,6 @@ pub(super) fn outdated_kit_reason(scenario: &Scenario, is_built_in: bool) -> Opt
     (is_outdated_kit && needs_real_time()).then(|| {
         "this copy of the kit cannot measure in the Raft's own seconds; run `whitewater refresh`, or upgrade the wheel".to_owned()
     })
-}
-
-/// How many times as fast the program's clock runs in a built-in scenario, rounded up.
-pub(crate) fn clock_scale() -> u64 {
-    program::own_max_election_timeout().div_ceil(Timing::DEFAULT.election_timeout_max)
 }
 
 fn is_real_time(scenario: &Scenario, is_built_in: bool) -> bool {

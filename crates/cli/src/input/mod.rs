@@ -2,7 +2,7 @@
 
 pub(crate) mod baseline;
 pub(crate) mod batches;
-pub(crate) mod clock;
+mod clock;
 pub(crate) mod limitations;
 pub(crate) mod load;
 pub(crate) mod overrides;

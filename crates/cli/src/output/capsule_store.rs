@@ -1,6 +1,7 @@
 //! Stores a campaign's capsules (saved failing runs). A saved capsule that still reproduces is
 //! never replaced by a larger one.
 
+use crate::files::paths::file_name;
 use crate::files::read_generated_file;
 use crate::output::report_folder::ReportFolder;
 use std::collections::BTreeMap;
@@ -86,9 +87,4 @@ impl CapsuleStore {
         }
         Ok(())
     }
-}
-
-/// Returns the last component of a path, as a string.
-pub(crate) fn file_name(path: impl AsRef<Path>) -> String {
-    path.as_ref().file_name().unwrap_or_default().to_string_lossy().into_owned()
 }

@@ -3,7 +3,7 @@
 use crate::args::GithubEnv;
 use crate::args::choices::ColorMode;
 use crate::error::CliError;
-use crate::output::report_folder::normalized_components;
+use crate::files::paths::normalized_components;
 use crate::output::{Output, write_error};
 use std::fs::{self, File};
 use std::io::{self, Write};

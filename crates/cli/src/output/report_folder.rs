@@ -13,6 +13,7 @@
 //! The user may keep files of their own anywhere in it, so no folder is ever removed or renamed.
 
 use crate::atomic_file::{lock_for_update, prepare_folder, write};
+use crate::files::paths::normalized_components;
 use crate::files::read_generated_file;
 use crate::output::ownership::{ForeignFile, is_foreign, require_own};
 use crate::output::replaced::{Predecessor, REPLACED_DIR, must_keep};
@@ -20,7 +21,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs;
 use std::io;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 use whitewater_report::failure_groups::RetryResult;
 use whitewater_report::internal::ComponentReportExt;
 use whitewater_report::restore::restore_report;
@@ -205,21 +206,6 @@ pub(crate) fn relative_schema_path(folder: &Path, file: &Path, schema: &str) -> 
     let common_prefix_len = folder.iter().zip(&schema).take_while(|(a, b)| a == b).count();
     let parent_segments = folder[common_prefix_len..].iter().map(|_| "..".to_owned());
     Some(parent_segments.chain(schema[common_prefix_len..].iter().cloned()).collect::<Vec<_>>().join("/"))
-}
-
-/// The parts of a path, with every `..` resolved.
-pub(crate) fn normalized_components(path: &Path) -> Vec<String> {
-    let mut names = Vec::new();
-    for component in path.components() {
-        match component {
-            Component::ParentDir => _ = names.pop(),
-            Component::CurDir | Component::RootDir => {}
-            Component::Normal(_) | Component::Prefix(_) => {
-                names.push(component.as_os_str().to_string_lossy().into_owned());
-            }
-        }
-    }
-    names
 }
 
 #[cfg(test)]

@@ -4,14 +4,13 @@
 //! so editing it changes nothing. What has lost its owner, as by a rename, goes to the tests that may be its
 //! successors, because a check that is made in vain does less harm than one that is silently dropped.
 
-use crate::args::{GlobalArgs, TestedPart};
+use crate::files::paths::file_name;
+use crate::files::paths::normalized_components;
 use crate::files::read_committed_file;
-use crate::output::capsule_store::file_name;
-use crate::output::report_folder::normalized_components;
 use crate::project::discover::{MAX_DIR_ENTRIES_TO_SCAN, project_above, repository_root, walk_folders};
 use crate::project::parse::DEFAULT_REGRESSIONS_DIR;
-use crate::project::{FILE_NAME, Project};
-use crate::runner::id::{TestId, files_with_test, words};
+use crate::project::test_id::{TestId, files_with_test, words};
+use crate::project::{FILE_NAME, Project, TestedPart};
 use std::path::{Path, PathBuf, absolute};
 use whitewater_host::internal::command_line;
 
@@ -118,17 +117,22 @@ fn project_files_in(folder: &Path, enters: fn(&Path) -> bool) -> impl Iterator<I
 }
 
 impl Identity {
-    /// One for the cluster and one for each component, as far as the command covers them.
-    pub(crate) fn all(project: &Project, global_args: &GlobalArgs) -> Vec<Self> {
-        let options = global_args.commands_in_options();
+    /// One for the cluster and one for each component, as far as the command covers them. `options` are the commands that
+    /// replace the project's.
+    pub(crate) fn all(
+        project: &Project,
+        options: &[(TestedPart, &str)],
+        only_part: Option<TestedPart>,
+        test_name: Option<&str>,
+    ) -> Vec<Self> {
         let mut parts = vec![TestedPart::Cluster];
         for (part, _) in options.iter().copied().chain(project.commands()) {
             parts.extend(Some(part).filter(|part| !parts.contains(part)));
         }
-        parts.retain(|part| global_args.only_part.is_none_or(|only_part| only_part == *part));
+        parts.retain(|part| only_part.is_none_or(|only_part| only_part == *part));
         let identity = |part| {
             let option = options.iter().find(|(other, _)| *other == part).map(|(_, line)| *line);
-            Self::new(part, option, global_args.test_name.clone(), project)
+            Self::new(part, option, test_name.map(str::to_owned), project)
         };
         parts.into_iter().map(identity).collect()
     }

@@ -8,12 +8,12 @@ pub(crate) mod options;
 mod parse;
 mod reader;
 pub(crate) mod scaffold;
+pub(crate) mod test_id;
 mod validate;
 
-use crate::args::TestedPart;
 use crate::files::error::FileError;
+use crate::files::paths::file_name;
 use crate::files::read_committed_file;
-use crate::output::capsule_store::file_name;
 use crate::project::identity::Identity;
 use crate::project::options::AllowedValues;
 use crate::timeouts::Timeouts;
@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use whitewater_check::exemptions::Exemptions;
-use whitewater_components::internal::kinds;
+use whitewater_components::internal::{ComponentKind, kinds};
 use whitewater_scenario::internal::{PlanSettings, restart_options_mut};
 use whitewater_scenario::plan::{CrashMode, EXTERNAL_SYSTEM, Plan};
 use whitewater_scenario::scenario::Diagnostic;
@@ -33,6 +33,13 @@ pub(crate) const FILE_NAME: &str = "whitewater.toml";
 
 /// The baselines are beside the project file.
 pub(crate) const BASELINE_FILE_NAME: &str = "whitewater-baseline.json";
+
+/// The part of a project that one test function tests. The other parts have functions of their own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TestedPart {
+    Cluster,
+    Component(ComponentKind),
+}
 
 /// A parsed `whitewater.toml`. Paths in the file have been converted to be valid from the current
 /// directory.

@@ -3,8 +3,8 @@
 use crate::files::names::SCENARIO_DIR;
 use crate::project::options::AllowedValues;
 use crate::project::reader::{TomlItem, TomlReader, collect_spans, suggest_spelling};
+use crate::project::test_id::TestId;
 use crate::project::{Project, TestProfile};
-use crate::runner::id::TestId;
 use crate::timeouts::{self, Timeouts};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

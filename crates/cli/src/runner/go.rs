@@ -1,10 +1,10 @@
 //! Builds a Go test with this executable's client, which the user's module therefore need not contain.
 
-use crate::args::TestedPart;
 use crate::error::CliError;
 use crate::files::read;
 use crate::output::{eprint, write_error};
-use crate::runner::id::go_test_functions;
+use crate::project::TestedPart;
+use crate::project::test_id::go_test_functions;
 use std::path::{Path, absolute};
 use std::process::{Command, Stdio};
 use std::{env, fs, io};

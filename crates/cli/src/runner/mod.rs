@@ -2,13 +2,13 @@
 //! file can take its place.
 
 mod go;
-pub(crate) mod id;
 
-use crate::args::{GlobalArgs, TestCommand, TestedPart};
+use crate::args::{GlobalArgs, TestCommand};
 use crate::error::CliError;
 use crate::output::write_error;
+use crate::project::TestedPart;
 use crate::project::scaffold::create_gitignore;
-use crate::runner::id::{TestId, folder_name};
+use crate::project::test_id::{TestId, folder_name};
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 use whitewater_host::internal::command_line;

@@ -7,7 +7,7 @@ mod unnamed;
 pub(crate) use unnamed::require_subject;
 
 use crate::args::choices::ListTopic;
-use crate::args::{CliArgs, CliCommand, GlobalArgs, TestedPart};
+use crate::args::{CliArgs, CliCommand, GlobalArgs};
 use crate::commands::new::write::relative_path;
 use crate::error::CliError;
 use crate::files::error::FileError;
@@ -16,13 +16,14 @@ use crate::input::systems::select_system;
 use crate::output::invalidate::invalidate_previous_results;
 use crate::output::report_folder::ReportFolder;
 use crate::output::{eprint, write_error};
+use crate::project::TestedPart;
 use crate::project::clients::{FileState, find_copied_clients};
 use crate::project::discover::{
     MAX_DIR_ENTRIES_TO_SCAN, discover_project_file, project_above, repository_root,
 };
 use crate::project::identity::Identity;
+use crate::project::test_id::{TestId, name_as_typed};
 use crate::project::{BASELINE_FILE_NAME, DEFAULT_REGRESSIONS_DIR, FILE_NAME, Project};
-use crate::runner::id::{TestId, name_as_typed};
 use crate::startup::build::run_build_command;
 use crate::startup::latest_failure::select_worst_failure;
 use crate::{Invocation, program, runner};
@@ -312,7 +313,12 @@ fn recorded_system(path: &Path) -> Option<String> {
 
 /// Fills in the arguments that the project file supplies.
 fn apply_project(CliArgs { command, common: global_args }: &mut CliArgs, mut project: Project) {
-    project.identities = Identity::all(&project, global_args);
+    project.identities = Identity::all(
+        &project,
+        &global_args.commands_in_options(),
+        global_args.only_part,
+        global_args.test_name.as_deref(),
+    );
     if global_args.program.is_some() {
         (project.program, project.system) = (None, None);
     } else if project.program.is_some() && command.needs_system() && global_args.covers_cluster() {

@@ -6,8 +6,9 @@ use crate::campaign::retry::origin::{default_plan, is_scenario_edited, judge_as_
 use crate::campaign::retry::verdict::{FailedAttempt, Retried, RetryVerdict, retry_failures};
 use crate::component::read_if_capsule;
 use crate::error::CliError;
+use crate::files::paths::file_name;
 use crate::files::{find_scenarios, read};
-use crate::output::capsule_store::{CapsuleSortKey, ProtectedCapsule, file_name};
+use crate::output::capsule_store::{CapsuleSortKey, ProtectedCapsule};
 use crate::output::eprint;
 use crate::output::progress::ProgressKind;
 use crate::output::report_folder::ReportFolder;

@@ -5,12 +5,11 @@
 //! The number of faults does not depend on the system's speed, or a faster system would get more of them.
 //! No scenario sets the system's timeouts, or forces an election.
 
-use crate::input::clock::clock_scale;
 use crate::suite::adapt::stretch_durations;
 use crate::suite::catalog::{FeatureRequirement, NEEDS_MEMBERSHIP_CHANGES, SuiteScenario};
 use serde_json::Value;
 use whitewater_report::internal::Pace;
-use whitewater_scenario::plan::EXTERNAL_SYSTEM;
+use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Timing};
 use whitewater_systems::{SystemEntry, program};
 
 macro_rules! scenario {
@@ -79,4 +78,9 @@ pub(crate) fn at_pace(text: &str, pace: Pace, system: &SystemEntry) -> String {
         stretch_durations(&mut json["run_for"], slowdown.div_ceil(TOLERATED_SLOWDOWN).max(1));
     }
     format!("{json:#}\n")
+}
+
+/// How many times as fast the program's clock runs in a built-in scenario, rounded up.
+pub(crate) fn clock_scale() -> u64 {
+    program::own_max_election_timeout().div_ceil(Timing::DEFAULT.election_timeout_max)
 }

@@ -3,10 +3,11 @@
 //! Each test is a scenario file `NAME.json`, usually a shrunk capsule (saved failing run). An
 //! optional `NAME.original.json` holds the same run before shrinking. A component's test is its capsule.
 
-use crate::args::{GlobalArgs, TestedPart};
+use crate::args::GlobalArgs;
 use crate::component::read_if_capsule;
 use crate::files::{conflict_error, find_scenarios, read};
 use crate::project::DEFAULT_REGRESSIONS_DIR;
+use crate::project::TestedPart;
 use crate::project::identity::{Home, Identity};
 use std::collections::BTreeSet;
 use std::io::ErrorKind;

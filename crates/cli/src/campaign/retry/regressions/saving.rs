@@ -3,7 +3,7 @@
 //! One bug fails in many scenarios and in many ways, so only a few failures are saved. Existing files
 //! are never changed.
 
-use crate::args::{GlobalArgs, TestedPart};
+use crate::args::GlobalArgs;
 use crate::atomic_file::{prepare_folder, write};
 use crate::campaign::retry::origin::default_plan;
 use crate::campaign::retry::regressions::folder::{
@@ -11,9 +11,10 @@ use crate::campaign::retry::regressions::folder::{
 };
 use crate::component::read_if_capsule;
 use crate::error::CliError;
+use crate::files::paths::file_name;
 use crate::files::{find_scenarios, read};
-use crate::output::capsule_store::file_name;
 use crate::output::{eprint, write_error};
+use crate::project::TestedPart;
 use crate::project::scaffold::create_gitignore;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -4,7 +4,7 @@ use super::names::{fill, has_word, identifier, words};
 use super::pytest;
 use super::subject::{Addition, Kind, SourceFile, Subject, guess_kind, path_segments};
 use crate::commands::new::write::{path_argument, relative_path};
-use crate::runner::id::PYTHON_ROOT_MARKERS;
+use crate::project::test_id::PYTHON_ROOT_MARKERS;
 use std::path::{Path, PathBuf};
 
 const KEYWORDS: &str = "False None True and as assert async await break class continue def del elif else except \

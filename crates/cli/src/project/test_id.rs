@@ -85,13 +85,13 @@ fn name_of(path: &Path, function: Option<&str>) -> String {
     folder_name(&Vec::from_iter(parts.chain(function)).join("::"))
 }
 
-pub(super) fn go_test_functions(text: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn go_test_functions(text: &str) -> impl Iterator<Item = &str> {
     let functions = text.lines().filter_map(|line| line.strip_prefix("func ")?.split_once('('));
     functions.filter(|(name, rest)| name.starts_with("Test") && !rest.contains(".M)")).map(|(name, _)| name)
 }
 
 /// Turns a test's name into a portable one. If that loses anything, a checksum keeps two tests apart.
-pub(super) fn folder_name(test_name: &str) -> String {
+pub(crate) fn folder_name(test_name: &str) -> String {
     let name = test_name.replace("::", ".");
     let mut portable = replace_unportable(&name);
     portable.truncate(MAX_FOLDER_NAME_LEN);
