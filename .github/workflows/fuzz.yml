@@ -112,7 +112,7 @@ jobs:
         if: always()
         run: |
           mkdir new-regressions
-          git ls-files -z --others -- '*.json' ':!new-regressions' ':!shards' \
+          git ls-files -z --others -- '*.json' '*/by-test/.gitignore' ':!new-regressions' ':!shards' \
             ':!reports/latest' ':!reports/failures' ':!reports/reproduced' |
             tar -c --null -T - -f - | tar -x -f - -C new-regressions
       - uses: actions/upload-artifact@v7

@@ -39,7 +39,7 @@ DROPS_READS = """handle = Raft.request
 if __name__ == "__main__":
     # The bug of figure 8 needs small batches, so this fails only if the option is drawn.
     check("self.term_at(index) == self.term and self.is_majority", "self.is_majority", "small", 1, "older term")
-    check('options=["', 'options=["cache_size", "', "reads", 0, "not tested: other values of cache_size;")
-    check("play(Raft", "play(Raft", "calm-idle", 0, "declare `detects_empty_disk` (in Python, to `play`)")
+    check('options=["', 'options=["cache_size", "', "reads", 0, "not tested: other values of cache_size;", "-v")
+    check("play(Raft", "play(Raft", "calm-idle", 0, "declare `detects_empty_disk` (in Python, to `play`)", "-v")
     check("play(Raft", DROPS_READS, "reads", 3, "read did not complete")
     check("play(Raft", DROPS_READS, "reads", 3, "no run passed the recovery check", "--waive", "progress")

@@ -63,7 +63,7 @@ def test_missing_persistence_is_named() -> None:
 
 
 def test_nodes_without_persistence_never_restart() -> None:
-    for command in ("run stop.json", "fuzz campaign/default --seeds 10", "test -k corners -k snapshots --budget 60000"):
+    for command in ("run stop.json", "fuzz campaign/default --seeds 10", "test -v -k corners -k snapshots --budget 60000"):
         assert "not tested: restarts" in whitewater(command, "volatile no_persistence")
     assert "not tested: restarts" in whitewater("run stop.json --vary nodes=3,5 --seeds 1", "volatile no_persistence")
     assert "whose test needs persistence" in whitewater("check", "volatile no_persistence no_preloading")
@@ -81,18 +81,18 @@ def test_declaration_hides_no_other_bug() -> None:
 def test_minimum_size_holds_in_every_scenario() -> None:
     text = whitewater("run suite/one-node --seed 1", "needs-three", 1)
     assert "a cluster of 1 voter" in text and "`min_nodes` of 3" in text, text
-    for command in ("test -k corners -k sizes -k one-node --budget 60000", "fuzz campaign/sizes --seeds 8"):
+    for command in ("test -v -k corners -k sizes -k one-node --budget 60000", "fuzz campaign/sizes --seeds 8"):
         assert "not tested: clusters of fewer than 3 voters" in whitewater(command, "needs-three min_nodes")
     assert "at least 3 voters" in whitewater("run stop.json --set nodes=2", "needs-three min_nodes", 2)
 
 
 def test_prepared_disks_are_left_out() -> None:
     assert "cannot read the disks" in whitewater("run figure-7", "no_preloading", 2)
-    assert "prepared logs" in whitewater("test -k aged -k first-leader --budget 20000", "no_preloading")
+    assert "prepared logs" in whitewater("test -v -k aged -k first-leader --budget 20000", "no_preloading")
 
 
 def test_omissions_of_an_adapter_are_named() -> None:
-    command = "test -k first-leader --budget 20000"
+    command = "test -v -k first-leader --budget 20000"
     assert "not tested: late applying, small windows" in whitewater(command, "untested")
     assert "the adapter leaves these out" not in whitewater(command, "no_preloading")
 

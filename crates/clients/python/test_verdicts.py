@@ -314,10 +314,14 @@ def check_quorums() -> None:
 def check_coverage() -> None:
     features, test = {"options": ["pre_vote", "check_quorum"]}, "test -k lost-links --budget 100000 --no-shrink"
     check("OwnPreVote", test, 1, "pre_vote_changes_nothing", hello=features)
-    output = check("UnknownPreVote", test, 0, "NOT CHECKED: PreVote, CheckQuorum", "leads_unheard", hello=features)
-    assert "pre_vote=" not in output, output
+    output = check("UnknownPreVote", f"{test} -v", 0, "not tested: PreVote", "leads_unheard", hello=features)
+    assert "pre_vote=0..1" not in output, output
+    whole = "test --budget 1 --no-shrink"
+    check("UnknownPreVote", whole, 3, "UNDECIDED feature PreVote", "UNDECIDED feature CheckQuorum", hello=features)
+    waived = "pre_vote_changes_nothing,pre_vote_by_the_rule,steps_down_in_time,stays_with_leader"
+    check("UnknownPreVote", f"{whole} --waive {waived}", 0, hello=features)
     gap = "not tested: durability of acknowledged entries"
-    for line in ["check", "test -k reads"]:
+    for line in ["check", "test -v -k reads"]:
         check("HidesAcknowledgements", line, 0, gap)
         assert gap not in check("Raft", line, 0)
 

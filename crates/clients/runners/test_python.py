@@ -134,7 +134,7 @@ def test_asyncio_raft_reports_its_failure_while_it_runs(repository):
         "it = self.raft; return State(it.term, it.role, it.voted_for, it.log, it.commit_index)",
         "assert_asyncio_raft(Check, max_election_timeout=3)",
     )
-    repository.env["WHITEWATER_ARGS"] = "--only small --budget 100000 --no-shrink -j 1"
+    repository.env["WHITEWATER_ARGS"] = "--only small --budget 100000 --no-shrink -j 1 -v"
     assert "not tested: a missing fsync" in repository.run("pytest -s")
     repository.edit("udp_raft.py", " and is_up_to_date", "")
     live, _, summary = repository.run("pytest -s", 1).partition("= FAILURES =")

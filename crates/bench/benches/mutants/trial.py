@@ -1,5 +1,6 @@
 """Gives one mutant to `whitewater test`."""
 
+import json
 import os
 import re
 import subprocess
@@ -56,4 +57,9 @@ def run_trial(mutant: Mutant, whitewater: Path, arguments: list[str]) -> Trial |
             # Only wait4 gives the CPU time of one child while others run. It includes that of the mutant.
             _, status, usage = os.wait4(process.pid, 0)
             process.returncode = os.waitstatus_to_exitcode(status)
-        return Trial(process.returncode, usage.ru_utime + usage.ru_stime, (folder / "output").read_text())
+        text = (folder / "output").read_text()
+        if process.returncode == 0:
+            # A pass prints its notes only with -v, which would make a failure take longer.
+            summary = json.loads((folder / "reports/latest/summary.json").read_text())
+            text += "".join(f"note: {note}\n" for note in summary["result"]["notes"])
+        return Trial(process.returncode, usage.ru_utime + usage.ru_stime, text)

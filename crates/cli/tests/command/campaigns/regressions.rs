@@ -247,7 +247,7 @@ fn saved_failure_is_inconclusive_if_a_known_failure_ends_the_run_first() {
         project.read_file("whitewater.toml") + "\n" + &Vec::from_iter(known_failure_lines).join("\n");
     project.write_file("whitewater.toml", &config_text);
     for (command_line, expected_text) in [
-        ("test --regressions -v", "0 regressions passed, 0 failed, 1 inconclusive"),
+        ("test --regressions -v", "0 regressions passed, 0 failed, 1 skipped"),
         ("fuzz a.json --seed 1", "SKIP saved failure"),
     ] {
         let (exit_code, text) = run_binary(&project, command_line);
@@ -255,6 +255,6 @@ fn saved_failure_is_inconclusive_if_a_known_failure_ends_the_run_first() {
             exit_code == 0 && text.contains(expected_text) && !text.contains("no longer reproduces"),
             "{text}"
         );
-        assert!(text.contains("a.json: inconclusive: a known failure ended"), "{text}");
+        assert!(text.contains("a.json: a known failure ended"), "{text}");
     }
 }

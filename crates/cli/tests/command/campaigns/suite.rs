@@ -208,7 +208,8 @@ fn suite_performance_bounds_apply_only_to_the_default_configuration() {
             "{project_toml}{extra_args}: {run_output}"
         );
         if !has_bounds {
-            let test_output = stdout(&run_cli(&folder, &format!("test -k liveness --budget 1{extra_args}")));
+            let test_output =
+                stdout(&run_cli(&folder, &format!("test -v -k liveness --budget 1{extra_args}")));
             assert!(
                 test_output.contains("not tested: performance bounds") && test_output.contains("PASSED"),
                 "{test_output}"

@@ -80,7 +80,7 @@ fn durability_bugs_are_found() {
 #[ignore = "slow"]
 fn index_that_a_restore_leaves_stale_is_found() {
     let run = |variants: &str, exit| {
-        Project::new(variants, &format!("disk+notes-index+{variants}")).run(&["test"], exit)
+        Project::new(variants, &format!("disk+notes-index+{variants}")).run(&["test", "-v"], exit)
     };
     let text = run("stale", 1);
     assert_contains(&text, "FAIL applied index is stale");
@@ -170,11 +170,11 @@ fn generator_that_changes_the_machine_is_named() {
 #[ignore = "slow"]
 fn pass_says_what_it_could_not_compare() {
     assert_contains(
-        &Project::new("declines-often", "declines-often").run(&["test"], 0),
+        &Project::new("declines-often", "declines-often").run(&["test", "-v"], 0),
         "note: the state machine declined",
     );
     assert_contains(
-        &Project::new("unread-files", "disk+ignores-files").run(&["test"], 0),
+        &Project::new("unread-files", "disk+ignores-files").run(&["test", "-v"], 0),
         "not tested: durable state",
     );
 }
@@ -197,7 +197,7 @@ fn pass_says_if_no_replica_ran_in_another_process() {
 #[ignore = "slow"]
 fn correct_machines_pass() {
     for variants in ["plain", "chatty", "runs-ahead", "disk", "disk+reports-index", "disk+runs-ahead"] {
-        let text = Project::new(variants, variants).run(&["test"], 0);
+        let text = Project::new(variants, variants).run(&["test", "-v"], 0);
         assert_contains(&text, "PASSED state machine queue: 150 runs passed, 0 failed\n");
         assert_contains(&text, "not tested: upgrades");
         assert_contains(&text, "locks");

@@ -126,8 +126,8 @@ fn out_of_range_node_ids_and_log_indexes_are_protocol_errors() {
         (r#"{"transferred":{"to":255,"outcome":"refused"}}"#, "invalid node 255"),
         (r#"{"refuse":{"command":"c1#1","leader":65}}"#, "invalid node 65"),
         (r#"{"apply":{"from":1,"commands":["c8388609#1"]}}"#, "invalid command"),
-        (r#"{"write":{"from":3,"entries":[{"term":1}]}}"#, "cannot start at index 3"),
-        (r#"{"write":{"from":0}}"#, "cannot start at index 0"),
+        (r#"{"write":{"from":3,"entries":[{"term":1}]}}"#, "entries from index 3, which do not join"),
+        (r#"{"write":{"from":0}}"#, "entries from index 0, which do not join"),
     ] {
         let folder = create_project(
             "range",

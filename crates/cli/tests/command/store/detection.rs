@@ -69,7 +69,7 @@ fn regression_of_every_planted_bug_fails_until_it_is_fixed() {
 #[ignore = "slow"]
 fn correct_log_passes_every_scenario() {
     let project = Project::new("correct", "wal", 12);
-    let output = project.run(&["test"], 0);
+    let output = project.run(&["test", "-v"], 0);
     assert_contains(&output, "PASSED log store Wal: 22 runs passed");
     assert!(!output.contains("warning") && !output.contains("not reached"), "{output}");
     let evidence = &project.summary()["store"]["evidence"];

@@ -26,6 +26,7 @@ fn store_that_refuses_intact_files_has_no_cause() {
 #[test]
 #[ignore = "slow"]
 fn pass_names_the_compaction_that_it_repeats_at_startup() {
-    let output = Project::new("evidence-gap", "segmented", 1).run(&["test", "--only", "store/crash"], 0);
+    let output =
+        Project::new("evidence-gap", "segmented", 1).run(&["test", "--only", "store/crash", "-v"], 0);
     assert_contains(&output, "not tested: a log that still ends before the snapshot");
 }

@@ -55,7 +55,7 @@ fn long_failure_is_abridged_and_becomes_a_regression_test() {
 #[test]
 #[ignore = "slow"]
 fn pass_states_the_sizes_and_the_limits() {
-    let output = Project::new("limits", "segmented+refuses-large", 1).run(&["test"], 0);
+    let output = Project::new("limits", "segmented+refuses-large", 1).run(&["test", "-v"], 0);
     assert_contains(&output, "tested: logs of up to 2,");
     assert_contains(&output, "and values of up to 65,5");
     assert_contains(
@@ -98,7 +98,7 @@ fn files_that_pile_up_fail_only_if_a_crash_is_the_reason() {
         ("segmented+leaks-if-Greater+lock-file", true),
     ] {
         project.set_store(store, 48, "");
-        let output = project.run(&["test", "--only", "cleanup"], 0);
+        let output = project.run(&["test", "--only", "cleanup", "-v"], 0);
         assert_eq!(output.contains("not tested: deleting old files"), has_warning, "{output}");
         assert_eq!(output.contains("warning: old files pile up without any fault"), has_warning, "{output}");
     }

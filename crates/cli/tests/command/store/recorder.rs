@@ -17,7 +17,7 @@ use std::time::Duration;
 fn every_way_of_writing_passes_with_its_sync_and_fails_without() {
     for variant in ["write", "writev", "pwrite-append", "o-dsync", "thread", "child", "copy", "hard-link"] {
         let project = Project::new(variant, &format!("vote+{variant}"), 1);
-        let output = project.run(&["test"], 0);
+        let output = project.run(&["test", "-v"], 0);
         assert_contains(&output, "failed fsync");
         assert_contains(&output, "not tested: the log and snapshots, which this store does not keep");
         project.set_store(&format!("vote+{variant}+unsynced"), 1, "");

@@ -11,7 +11,7 @@ import unittest
 from pathlib import Path
 
 BRIEF = bool(os.environ.get("BRIEF"))
-SMALL = "test -k small --budget 30000"
+SMALL = "test -v -k small --budget 30000"
 SEARCH = "fuzz suite/small --seeds 1..20 --no-shrink --fail-fast"
 
 
@@ -30,7 +30,7 @@ class Verdicts(unittest.TestCase):
         return " ".join((result.stdout + result.stderr).split())
 
     def test_example_passes(self):
-        self.assertNotIn("acknowledged entries", self.whitewater(SMALL if BRIEF else "test", 0, "Check"))
+        self.assertNotIn("acknowledged entries", self.whitewater(SMALL if BRIEF else "test -v", 0, "Check"))
 
     def test_correct_variants_pass_with_equal_digests(self):
         names = "Check Streams Connections Calls Files Sqlite FromZero Globals"

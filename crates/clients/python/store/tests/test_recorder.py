@@ -30,7 +30,7 @@ class RecorderTest(unittest.TestCase):
     def test_only_broken_stores_fail(self) -> None:
         for variant, scenario, runs, code, text in CASES:
             store = shlex.join([sys.executable, str(Path(__file__).resolve().with_name("unusual_store.py")), variant])
-            command = [os.environ["WHITEWATER"], "test", "--only", f"store/{scenario}", "--store", store, "--no-shrink"]
+            command = [os.environ["WHITEWATER"], "test", "-v", "-k", f"store/{scenario}", "--store", store, "--no-shrink"]
             with self.subTest(variant), tempfile.TemporaryDirectory() as folder:
                 Path(folder, "whitewater.toml").write_text(f"[profile.default]\nstore_runs = {runs}\n")
                 done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)

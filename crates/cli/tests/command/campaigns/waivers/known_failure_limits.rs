@@ -30,7 +30,7 @@ fn recorded_known_failures_pass_until_one_becomes_more_frequent() {
         recorded_toml.starts_with("# Ours.\n") && recorded_toml.contains("\nbudget = 100000\n"),
         "{recorded_toml}"
     );
-    let text = assert_exit(0, &folder, &test_command);
+    let text = assert_exit(0, &folder, &format!("{test_command} -v"));
     assert!(text.contains("(limit ") && !text.contains("unbounded"), "{text}");
     assert_exit(0, &folder, &format!("{test_command} --record-known-failures"));
     assert_eq!(read_project_file(&folder), recorded_toml);
