@@ -63,7 +63,9 @@ def main() -> None:
         for factor in (1, 6):
             check(folder, factor)
         # Each test of a runner has a baseline of its own.
-        assert test(folder, CORRECT, "--record-baseline", "--test-name", "other", "--program", program)[0] == 0
+        (folder / "other.py").write_text(CORRECT, encoding="utf-8")
+        other = shlex.join([sys.executable, "other.py"])
+        assert test(folder, CORRECT, "--record-baseline", "--test-name", "other", "--program", other)[0] == 0
         systems = json.loads((folder / "whitewater-baseline.json").read_text(encoding="utf-8"))["systems"]
         assert [systems["other"]["time_scale"], systems["program"]["time_scale"] > 1] == [1, True], systems
     print("baseline: a slower failover fails, and harmless edits pass")

@@ -273,8 +273,11 @@ def check_effects() -> None:
 def check_recovery() -> None:
     check("RequestsPostponeElections", "run busy.json --seeds 4", 3, "while clients keep writing", "0 runs passed")
     check("RepairsOnlyOnWrites", "run behind.json --seeds 6", 3, "is idle but n3 did not catch up", "0 runs passed")
-    for variant in ["Raft", "HeartbeatsAreNoOps", "Hibernates", "NoInitialEntry"]:
-        check(variant, "run busy.json behind.json restarted.json --seeds 4", 0)
+    recovers = "run busy.json behind.json restarted.json --seeds 4"
+    for variant in ["Raft", "HeartbeatsAreNoOps", "NoInitialEntry"]:
+        check(variant, recovers, 0)
+    # It recovers too, but sleeps through each scenario's forced election.
+    check("Hibernates", recovers, 3, "12 runs passed, 0 failed", "started no election", "3 items undecided")
     check("IgnoresKnownSnapshots", "test -k lost-snapshot-reply --budget 1 --no-shrink", 3, "still sends snapshots",
           hello={"options": ["snapshot_every"]})
     check("Raft", "run overloaded.json --seeds 2", 0)
@@ -289,7 +292,8 @@ def check_recovery() -> None:
     output = check("WaitsBeforeElections", "run restarted.json", 3, "breaks §5.2", "if it waits by design")
     assert output.count("settle_within") == 1
     check("TruncatesOnRequest", "run busy.json", 1, "from its own log while leader", "`ShowLog`")
-    check("WaitsBeforeElections", "run restarted.json", 0, project='settle_within = "2m"')
+    check("WaitsBeforeElections", "run restarted.json", 3, "1 run passed, 0 failed; 1 item undecided",
+          "started no election", project='settle_within = "2m"')
 
 
 def check_causes() -> None:
@@ -317,9 +321,12 @@ def check_coverage() -> None:
     output = check("UnknownPreVote", f"{test} -v", 0, "not tested: PreVote", "leads_unheard", hello=features)
     assert "pre_vote=0..1" not in output, output
     whole = "test --budget 1 --no-shrink"
-    check("UnknownPreVote", whole, 3, "UNDECIDED feature PreVote", "UNDECIDED feature CheckQuorum", hello=features)
+    # This Raft declares CheckQuorum without having it, which these two scenarios would show.
+    skip = 'profile.default.skip = ["eager-rival", "deaf-leader"]'
+    undecided = ["UNDECIDED feature PreVote", "UNDECIDED feature CheckQuorum"]
+    check("UnknownPreVote", whole, 3, *undecided, hello=features, project=skip)
     waived = "pre_vote_changes_nothing,pre_vote_by_the_rule,steps_down_in_time,stays_with_leader"
-    check("UnknownPreVote", f"{whole} --waive {waived}", 0, hello=features)
+    check("UnknownPreVote", f"{whole} --waive {waived}", 0, hello=features, project=skip)
     gap = "not tested: durability of acknowledged entries"
     for line in ["check", "test -v -k reads"]:
         check("HidesAcknowledgements", line, 0, gap)

@@ -82,6 +82,8 @@ pub trait ScenarioExt {
     fn has_short_options(&self) -> bool;
     /// The expectations of `plan`, which is one of this scenario's, in the file's order.
     fn claims(&self, plan: &Plan) -> Vec<Claim>;
+    /// The expectations of the file that its plans lack, because ordered connections rule them out.
+    fn ruled_out_claims(&self) -> Vec<Claim>;
     /// The path of an action in the file, such as `timeline[2]` or `timeline[0].do[1]`.
     fn path_of_action(&self, action_index: usize) -> String;
     /// How the clients look for the leader.
@@ -103,6 +105,13 @@ impl ScenarioExt for Scenario {
         // A plan drops the expectations that its network rules out.
         let planned = Vec::from_iter(claims_of(plan));
         self.file.expect.iter().map(Expectation::claim).filter(|claim| planned.contains(claim)).collect()
+    }
+
+    fn ruled_out_claims(&self) -> Vec<Claim> {
+        let is_ruled_out = |expectation: &&Expectation| {
+            expectation.resolve().is_some_and(|resolved| !self.file.network.can_meet_expectation(&resolved))
+        };
+        self.file.expect.iter().filter(is_ruled_out).map(Expectation::claim).collect()
     }
 
     fn path_of_action(&self, action_index: usize) -> String {

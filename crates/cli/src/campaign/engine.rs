@@ -33,6 +33,8 @@ pub(crate) struct Campaign<'a> {
     pub(crate) untested_parts: Vec<(String, String)>,
     /// The line that is printed when the cluster's runs start.
     pub(crate) cluster_plan: Option<String>,
+    /// False for a recording, which needs all its runs in one command.
+    pub(crate) can_resume: bool,
     pub(crate) global_args: &'a GlobalArgs,
     pub(crate) program: &'a str,
     pub(crate) systems: &'a [SystemEntry],
@@ -88,7 +90,7 @@ impl Campaign<'_> {
         let failed_fast = run_parts(&mut parts, &mut context, &mut stream);
 
         let PartContext { mut state, mut files, .. } = context;
-        if stop_flag.load(Ordering::Relaxed) {
+        if self.can_resume && stop_flag.load(Ordering::Relaxed) {
             state.write_last_checkpoint();
         }
         let mut report = state.finish();

@@ -108,9 +108,18 @@ pub(super) fn setup_checksum(subject: &Subject) -> String {
                 capacity.measures.clear();
             }
         });
-        Scenario::format_plan(&plan, None, "")
+        without_entry_ids(&Scenario::format_plan(&plan, None, ""))
     };
     checksum(&(1..=BASELINE_SEEDS).map(setup_text).collect())
+}
+
+/// An expectation may need an entry to have an `id`. A trigger that waits for one still names it.
+fn without_entry_ids(text: &str) -> String {
+    let mut json = parse(text);
+    for entry in json.get_mut("timeline").and_then(Value::as_array_mut).into_iter().flatten() {
+        remove_field(entry, "id");
+    }
+    json.to_string()
 }
 
 /// The checksum of a scenario's text, which has no comments.

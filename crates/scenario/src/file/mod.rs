@@ -250,7 +250,7 @@ pub(crate) struct NetworkSpec {
     pub(crate) reorder: Option<MaybeRandom<Probability>>,
     /// Use ordered connections, like TCP. Messages are never duplicated or reordered. A randomly lost message
     /// is retransmitted and blocks those behind it. A partition, crash or `drop` resets the connection and
-    /// loses all messages in flight. `sometimes` expectations for `duplicate` and `overtaken` are ignored.
+    /// loses all messages in flight. A `sometimes` of `duplicate` or `overtaken` is then undecided.
     #[serde(default)]
     pub(crate) in_order: bool,
     /// How much latency varies between links. Each direction of each link is scaled by a factor between 1 -

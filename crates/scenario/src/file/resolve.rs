@@ -251,7 +251,7 @@ impl NetworkSpec {
     /// Returns false if the network is ordered (like TCP) and the expectation requires a reordered or
     /// duplicated message. The caller drops such expectations, so that any scenario can also run over
     /// ordered connections.
-    fn can_meet_expectation(&self, expectation: &plan::Expect) -> bool {
+    pub(crate) fn can_meet_expectation(&self, expectation: &plan::Expect) -> bool {
         !self.in_order || !expectation.expects_coverage_marker(&[Marker::Overtaken, Marker::Duplicate])
     }
 }

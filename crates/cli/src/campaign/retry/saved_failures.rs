@@ -7,7 +7,7 @@ use crate::campaign::retry::verdict::{FailedAttempt, Retried, RetryVerdict, retr
 use crate::component::read_if_capsule;
 use crate::error::CliError;
 use crate::files::paths::file_name;
-use crate::files::{find_scenarios, read};
+use crate::files::{find_scenarios, read, read_generated_file};
 use crate::output::capsule_store::{CapsuleSortKey, ProtectedCapsule};
 use crate::output::eprint;
 use crate::output::progress::ProgressKind;
@@ -164,7 +164,8 @@ fn load_capsule_file(path: &Path) -> Result<Option<Scenario>, CliError> {
     let name = file_name(path).replace('-', "_");
     let is_capsule = Property::ALL.iter().any(|property| name.starts_with(property.name()))
         || name.starts_with("expectation_")
-        || text.as_ref().is_ok_and(|text| text.contains("\"found\""));
+        // `read` refuses a file with conflict markers.
+        || read_generated_file(path).is_ok_and(|text| text.contains("\"found\""));
     match text.and_then(|text| Scenario::parse(&file, &text).map_err(|errors| errors[0].to_string())) {
         Ok(scenario) => Ok(Some(scenario)),
         Err(reason) if is_capsule => Err(CliError::diagnostics([reason])

@@ -80,6 +80,7 @@ pub(crate) fn fuzz(
     let untested_parts = scope.untested_parts(global_args, "`test` and `fuzz suite` cover everything");
     let cluster_plan = cluster_plan(&rows, fuzz_args, !parts.is_empty());
     Campaign {
+        can_resume: true,
         args: fuzz_args,
         scenario_rows: &rows,
         suite: None,

@@ -105,6 +105,7 @@ pub(crate) fn test(
         suite,
         untested_parts,
         cluster_plan,
+        can_resume: !(test_args.record_baseline || test_args.record_known_failures),
         global_args,
         program,
         systems,

@@ -210,6 +210,7 @@ fn no_combination_of_harmless_edits_hides_a_worse_measure() {
         ("", ("nodes: 3,", "nodes: 3, pre_vote: true, heartbeat: '40ms', settle: true,"), ""),
         ("", ("count: 1,", "count: 1, timeout: '500ms',"), ""),
         ("", ("", ""), "--set check_quorum=1"),
+        ("", ("at: \"1s\"", "id: 'first', at: \"1s\""), ""),
     ];
     for (is_old, edits) in [(true, &edits[..7]), (false, &edits[..])] {
         let folder = recorded_project("baseline-harmless");

@@ -59,13 +59,15 @@ fn time_limited_shards_merge_only_if_complete_and_of_one_seed_range() {
     );
     project.fuzz("shards/1", "--for 9m --seeds 1..6 --shard 1/2");
     for (seeds, is_interrupted, expected_code) in
-        [("3..6", false, 2), ("1..4", false, 2), ("1..6", false, 0), ("1..6", true, 3)]
+        [("3..6", false, 2), ("1..4", false, 2), ("1..6", false, 3), ("1..6", true, 3)]
     {
         project.stop_requested = is_interrupted.into();
         project.fuzz("shards/2", &format!("--for 9m --seeds {seeds} --shard 2/2"));
         let (exit_code, text) = project.merge("");
         assert_eq!(exit_code, expected_code, "{seeds} {is_interrupted}: {text}");
-        assert!(expected_code != 0 || text.ends_with("6 runs passed, 0 failed, 1 skipped\n"), "{text}");
+        // In a complete merge, only the seeds that the system refuses are undecided.
+        let is_complete = text.ends_with("6 runs passed, 0 failed, 1 skipped; 2 items undecided\n");
+        assert_eq!(is_complete, expected_code == 3 && !is_interrupted, "{text}");
     }
 }
 

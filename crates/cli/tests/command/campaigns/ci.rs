@@ -37,7 +37,8 @@ fn junit_output_has_test_cases_for_failed_and_passed_runs() {
             .unwrap();
     assert_eq!(output.status.code(), Some(1));
     let printed = stdout(&output);
-    assert!(printed.starts_with("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"whitewater\" tests=\"2\" failures=\"1\""), "{printed}");
+    assert!(printed.starts_with("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"whitewater\" tests=\"3\" failures=\"1\""), "{printed}");
+    assert!(printed.contains("name=\"expectation `first leader within 2.000s` of calm\""), "{printed}");
     assert!(printed.contains("<testcase classname=\"calm\" name=\"passing runs\" time=\"0\">"), "{printed}");
     assert!(
         printed.contains("<testcase classname=\"figure-8\" name=\"leader is missing a committed entry (leader_completeness)\" time=\"0\">"),

@@ -43,7 +43,10 @@ fn client_or_admin_request_counts_as_completed_only_if_it_takes_effect() {
         let file =
             write_scenario("conditions-complete", &timeline, r#"expect: [{ finally: "completed(it)" }]"#);
         let (exit_code, printed) = run_cli(&["run", path_str(&file)]);
-        assert_eq!(exit_code, Some(if should_complete { 0 } else { 3 }), "{action}: {printed}");
+        // A transfer to the leader completes, but tests nothing.
+        let is_idle = action == r#"transfer: { to: "n1" }"#;
+        assert_eq!(exit_code, Some(if should_complete && !is_idle { 0 } else { 3 }), "{action}: {printed}");
+        assert!(!is_idle || printed.contains("1 run passed, 0 failed; 1 item undecided"), "{printed}");
         assert_eq!(printed.contains("but `it` did not complete"), !should_complete, "{action}: {printed}");
     }
 }
@@ -137,7 +140,9 @@ fn disk_swap_wipes_a_node_only_after_its_removal_from_the_cluster() {
         );
         let (exit_code, printed) =
             run_cli(&["run", "-v", path_str(&write_scenario("conditions-swap", &timeline, ""))]);
-        assert_eq!((exit_code, printed.contains("swap_disk 1")), (Some(0), should_wipe), "{printed}");
+        let expected = (Some(if should_wipe { 0 } else { 3 }), should_wipe);
+        assert_eq!((exit_code, printed.contains("swap_disk 1")), expected, "{printed}");
+        assert_eq!(printed.contains("the node was not safely removed"), !should_wipe, "{printed}");
     }
 }
 
@@ -162,7 +167,9 @@ fn a_misspelt_message_kind_gets_a_warning() {
         let timeline =
             format!(r#"{{ at: "1s", do: {{ straggle: {{ kind: "{message_kind}" }} }}, for: "1ms" }}"#);
         let output = whitewater(&["run", path_str(&write_scenario("conditions-kind", &timeline, ""))]);
-        assert!(output.status.success(), "{message_kind}");
+        // No message of any of these kinds is sent in that millisecond.
+        assert_eq!(output.status.code(), Some(3), "{message_kind}");
+        assert!(stdout(&output).contains("UNDECIDED timeline[1] of a"), "{message_kind}");
         assert_eq!(
             String::from_utf8_lossy(&output.stderr).contains("did you mean"),
             should_warn,

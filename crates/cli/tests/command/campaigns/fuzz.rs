@@ -83,7 +83,8 @@ fn passing_campaign_writes_reports_but_saves_no_failures() {
     let (exit, text, report_dir) = fuzz_stub_system("fuzz-held", &["-v"]);
     assert_eq!(exit, Exit::Held);
     assert!(
-        text.contains("\nDeterminism check passed (1 run)\nSimulated ")
+        text.contains("\nDeterminism check passed (1 run)\n")
+            && text.contains("\nSimulated ")
             && text.ends_with(" in 60 steps.\nPASSED obedient: 20 runs passed, 0 failed\n"),
         "{text}"
     );

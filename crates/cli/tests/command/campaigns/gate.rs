@@ -53,6 +53,17 @@ fn broken_cases() -> Vec<Case> {
         in_scenario("never-due", never_due.to_owned(), ("expectation", "1000")),
         in_scenario("idle", format!(r#""timeline": [{{ "at": "500ms", {IDLE_DROP} }}]"#), ("fault", "timeline")),
         in_scenario(
+            "ruled-out",
+            r#""network": { "in_order": true }, "expect": [{ "sometimes": "duplicate" }]"#.to_owned(),
+            ("expectation", "duplicate"),
+        ),
+        in_scenario(
+            "no-slower",
+            r#""timeline": [{ "at": "1s", "do": { "slow_disk": { "node": "n1", "sync": "0ms" } }, "for": "1s" }]"#
+                .to_owned(),
+            ("fault", "timeline"),
+        ),
+        in_scenario(
             "idle-chaos",
             format!(r#""chaos": [{{ "every": "300ms", "pick": [{{ {IDLE_DROP} }}] }}]"#),
             ("fault", "chaos"),
@@ -311,6 +322,16 @@ fn known_failure_of_a_fixed_bug_is_retired_so_that_the_bug_fails_again() {
     let (code, output, _) = project.run("test");
     assert!(code == 3 && output.contains("\n  whitewater test --record-known-failures\n"), "{output}");
     project.expect("test -k mine", 0);
+    // An entry that is written by hand has no counts.
+    let text = project.read("whitewater.toml");
+    let is_count =
+        |line: &str| ["runs = ", "budget = 100000", "suite = "].iter().any(|key| line.starts_with(key));
+    project.replace(
+        "whitewater.toml",
+        &text,
+        &Vec::from_iter(text.lines().filter(|line| !is_count(line))).join("\n"),
+    );
+    project.expect("test", 3);
     project.expect("test --record-known-failures", 0);
     assert!(!project.read("whitewater.toml").contains("known_failure"));
     project.expect("test", 0);

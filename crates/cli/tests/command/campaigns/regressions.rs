@@ -82,7 +82,7 @@ fn a_saved_regression_fails_exactly_while_the_bug_exists() {
     let waiver = "[[waiver]]\nproperty = \"persist_before_send\"\nreason = \"by design\"".to_owned();
     for exemption_toml in [Vec::from_iter(known_failure_lines).join("\n"), waiver] {
         project.write_file("whitewater.toml", &exemption_toml);
-        let (exit_code, text) = run_binary(&project, "test --regressions --bug forgets-vote");
+        let (exit_code, text) = run_binary(&project, "test --regressions --bug forgets-vote -v");
         assert!(exit_code == 0 && text.contains("0 regressions passed, 0 failed, 1 skipped"), "{text}");
         assert!(text.contains("reason: ") && !text.contains("did not occur"), "{text}");
     }

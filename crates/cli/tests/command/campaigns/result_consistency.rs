@@ -22,10 +22,10 @@ fn expected_result(scenario_names: &[String], seed_count: usize) -> (u8, Value) 
         scenario_names.iter().map(|name| &name[name.len() - 6..][..seed_count]).collect();
     let count_outcomes =
         |letter_set: &str| outcome_letters.chars().filter(|letter| letter_set.contains(*letter)).count();
-    let exit_code = [("v", 1), ("uld", 3), ("pe", 0)]
+    let exit_code = [("v", 1), ("ulds", 3)]
         .into_iter()
         .find(|(letter_set, _)| count_outcomes(letter_set) > 0)
-        .map_or(4, |(_, exit_code)| exit_code);
+        .map_or(0, |(_, exit_code)| exit_code);
     let (passed, failed, skipped) = (count_outcomes("pe"), count_outcomes("vul"), count_outcomes("s"));
     (
         exit_code,
@@ -93,17 +93,20 @@ fn skipped_seed_does_not_disable_an_expectation_over_all_seeds() {
     for shard in 1..=2 {
         let (exit_code, text) =
             project.fuzz(&format!("shards/{shard}"), &format!("--seeds 3 --shard {shard}/2"));
-        assert!(exit_code == 0 && text.contains("too few runs to check `sometimes seen`"), "{text}");
+        // The first shard has the seed that the system refuses.
+        assert_eq!(exit_code, if shard == 1 { 3 } else { 0 }, "{text}");
+        assert!(text.contains("too few runs to check `sometimes seen`"), "{text}");
     }
     let (exit_code, result) = assert_formats_agree(|format| project.merge(format));
-    assert_eq!((exit_code, &result["notes"][0]), (3, &json!("skipped 1 run of a-nns: not seed 3")));
+    assert_eq!((exit_code, &result["status"]), (3, &json!("unmet")), "{result}");
+    assert_eq!(result["runs"]["skipped"], 1, "{result}");
 }
 
 #[test]
 #[ignore = "slow"]
 fn condition_that_no_run_reaches_fails_once_merged_shards_have_enough_runs() {
     let project = TempProject::new("results-min-runs", &["a-nnnn"]);
-    for (seed_count, expected_code) in [(3, 0), (4, 3)] {
+    for (seed_count, expected_status) in [(3, "incomplete"), (4, "unmet")] {
         let flags = format!("--seeds {seed_count} --set min_runs=4");
         let run_result =
             assert_formats_agree(|format| project.run(&format!("run @/scenarios {flags} {format}")));
@@ -111,8 +114,8 @@ fn condition_that_no_run_reaches_fails_once_merged_shards_have_enough_runs() {
             assert_eq!(project.fuzz(&format!("shards/{shard}"), &format!("{flags} --shard {shard}/2")).0, 0);
         }
         for (exit_code, result) in [run_result, assert_formats_agree(|format| project.merge(format))] {
-            let has_note = result["notes"].to_string().contains("(needs 4 runs): `sometimes seen`");
-            assert_eq!((exit_code, has_note), (expected_code, expected_code == 0), "{result}");
+            assert_eq!((exit_code, &result["status"]), (3, &json!(expected_status)), "{result}");
+            assert_eq!(result["items"].to_string().contains("takes 4 runs"), seed_count == 3, "{result}");
         }
     }
 }

@@ -67,12 +67,13 @@ fn test_profile_determines_the_seeds_and_scenarios_that_run() {
                    [profile.default]\nbudget = 20000\n[profile.mine]\nseeds = 'new'\nskip = ['reads']";
     // The suite has calm scenarios too, which `-k` must not select.
     let fault_free_json = FAULT_FREE_JSON.replace("calm", "quiet");
-    let scenario = fault_free_json.replace(r#""leader_within": "2s""#, r#""sometimes": "term > 99""#);
-    let folder =
-        temp_dir_with("suite-profiles", &[("whitewater.toml", project_toml), ("own/quiet.json", &scenario)]);
+    let folder = temp_dir_with(
+        "suite-profiles",
+        &[("whitewater.toml", project_toml), ("own/quiet.json", &fault_free_json)],
+    );
     for (profile, runs_text) in [("default", "2 runs passed"), ("ci", "20 runs passed")] {
-        let output = run_cli(&folder, &format!("test -k quiet --profile {profile}"));
-        for expected in [runs_text, "term > 99` in quiet", "entries_per_append=3..5", "PASSED"] {
+        let output = run_cli(&folder, &format!("test -k quiet -v --profile {profile}"));
+        for expected in [runs_text, "entries_per_append=3..5", "PASSED"] {
             assert!(stdout(&output).contains(expected), "{expected}: {output:?}");
         }
     }
@@ -83,8 +84,11 @@ fn test_profile_determines_the_seeds_and_scenarios_that_run() {
     let gaps = random_seed_json["suite"]["not_tested"].as_array().unwrap();
     assert!(gaps.iter().any(|gap| gap["what"] == "suite/reads"), "{gaps:?}");
     assert_eq!(run_json(&folder, &format!("{command_line} --first-seed {seed}")), random_seed_json);
-    std::fs::write(folder.join("own/quiet.json"), fault_free_json.replace("2s", "1ms")).unwrap();
-    assert_eq!(run_cli(&folder, "test -k quiet").status.code(), Some(3));
+    for unmet in [r#""leader_within": "1ms""#, r#""sometimes": "term > 99""#] {
+        let scenario = fault_free_json.replace(r#""leader_within": "2s""#, unmet);
+        std::fs::write(folder.join("own/quiet.json"), scenario).unwrap();
+        assert_eq!(run_cli(&folder, "test -k quiet").status.code(), Some(3), "{unmet}");
+    }
 }
 
 #[test]

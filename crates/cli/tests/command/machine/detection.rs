@@ -212,7 +212,7 @@ fn upgrade_may_add_fields_and_fix_the_old_builds_bugs() {
     project.set_upgrade("disk", "disk+new-field");
     assert_contains(&project.run(&["test"], 0), "225 runs passed, 0 failed\n");
     project.set_upgrade("omits-field", "");
-    assert_contains(&project.run(&["test"], 0), "in which the old build fails on its own");
+    assert_contains(&project.run(&["test", "-v"], 0), "in which the old build fails on its own");
     project.set_upgrade("shows-node", "");
     assert_contains(&project.run(&["test"], 3), "the old build fails in every upgrade run");
 }

@@ -104,7 +104,7 @@ fn missing_fsyncs_ignored_write_errors_and_local_time_are_found() {
     assert_found(&project("zone", None), "replicas", "depends on the local time zone");
     // A replica that restores its snapshot can lose a rename.
     for variants in ["disk+no-folder-fsync", "no-restore"] {
-        let text = project(variants, None).run(&["test"], 0);
+        let text = project(variants, None).run(&["test", "-v"], 0);
         for evidence in ["power failures", "full disks", "interrupted calls", "longest log 1,300 entries"] {
             assert_contains(&text, evidence);
         }
@@ -117,7 +117,7 @@ fn excluded_events_do_not_happen_and_are_named() {
     assert_found(&project("exclusive", None), "replicas", "a snapshot is open");
     assert_found(&project("clock", None), "replicas", "local clock");
     for variants in ["sheltered+exclusive+clock", "sheltered+zone"] {
-        let text = project(variants, None).run(&["test"], 0);
+        let text = project(variants, None).run(&["test", "-v"], 0);
         assert_contains(&text, "excludes: restore_during_snapshot, clock_skew, time_zones");
     }
 }
@@ -139,7 +139,7 @@ fn rolling_upgrade_fails_only_a_machine_with_a_version_gate() {
 #[ignore = "slow"]
 fn reworded_error_is_a_note_and_a_known_result_hides_no_divergence() {
     let project = project("reworded", Some(""));
-    assert_contains(&project.run(&["test"], 0), r#"Err("missing") is now Err("no such key")"#);
+    assert_contains(&project.run(&["test", "-v"], 0), r#"Err("missing") is now Err("no such key")"#);
     set_builds(&project, "reworded+refuses", Some(""));
     project.run(&["test", "--only", "upgrade", "--no-shrink"], 1);
     let summary = project.summary();

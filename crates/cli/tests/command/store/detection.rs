@@ -105,7 +105,7 @@ fn store_whose_node_retries_must_not_acknowledge_what_a_failed_fsync_has_lost() 
 #[ignore = "slow"]
 fn weakness_beyond_ext4_and_xfs_passes_with_a_warning() {
     let project = Project::new("warning", "wal+no-folder-fsync-after-compaction", 1);
-    let output = project.run(&["test", "--only", "store/crash"], 0);
+    let output = project.run(&["test", "--only", "store/crash", "-v"], 0);
     assert_contains(&output, "warning: entries are lost under strict POSIX rules");
     assert_contains(&output, "why store/crash --seed 1");
 }

@@ -87,9 +87,9 @@ impl TestReport {
 
     /// Returns true if the absence of a known failure shows that its bug is fixed.
     pub(super) fn is_fixed(&self, known: &KnownFailure) -> bool {
-        let (Some(recorded), Some(current)) = (known.recorded, self.frequency_of(&known.cause, 0)) else {
-            return false;
-        };
+        let Some(current) = self.frequency_of(&known.cause, 0) else { return false };
+        // An entry without a count says only that its failure has occurred, so its absence alone proves nothing.
+        let recorded = known.recorded.unwrap_or(FailureFrequency::new(1, current.budget));
         // Another profile may skip the scenarios in which it occurs, and `--set` may rule out its faults.
         let skips_scenarios = self.suite.as_ref().is_some_and(|suite| !suite.skipped.is_empty());
         let is_comparable = self.has_counted_all_runs(&known.cause)

@@ -13,8 +13,9 @@ use whitewater_campaign::internal::{
 };
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
+use whitewater_scenario::internal::ScenarioExt;
 use whitewater_scenario::plan::Plan;
-use whitewater_sim::internal::{ExpectationKind, NoEffect, expectation_title, unmet_cause};
+use whitewater_sim::internal::{ExpectationKind, NoEffect, claim_key, expectation_title, unmet_cause};
 
 const LEFT_TO_MERGE: &str = "`merge` decides it";
 const NEEDS_SEVERAL_SEEDS: &str = "one seed does not decide it";
@@ -56,6 +57,9 @@ impl ScenarioResult<'_> {
                 items.extend(self.expectation_item(&expectation, has_passed));
             }
         }
+        if has_passed && self.subject.requires_expectations() {
+            items.extend(self.ruled_out_items());
+        }
         if has_passed && self.subject.requires_faults() {
             items.extend(self.fault_items());
         }
@@ -64,6 +68,18 @@ impl ScenarioResult<'_> {
 
     fn request(&self, kind: ItemKind, name: String) -> Request {
         kind.named(name).at(ItemPlace::Scenario(self.position))
+    }
+
+    fn expectation_request(&self, key: &str) -> Request {
+        let name = format!("expectation `{}` of {}", expectation_title(key), self.subject.name);
+        self.request(ItemKind::Expectation, name)
+    }
+
+    fn ruled_out_items(&self) -> Vec<Item> {
+        const REASON: &str =
+            "ordered connections never duplicate or reorder a message; remove the expectation";
+        let keys = BTreeSet::from_iter(self.subject.scenario.ruled_out_claims().iter().map(claim_key));
+        keys.iter().map(|key| self.expectation_request(key).undecided(REASON, None)).collect()
     }
 
     fn scenario_item(&self) -> Item {
@@ -91,8 +107,17 @@ impl ScenarioResult<'_> {
             }
             Some(reason) if runs == 0 => request.set_aside(reason),
             None if runs == 0 => request.set_aside("its seeds belong to other shards"),
+            _ if self.has_known_failures() => {
+                request.passed(format!("{} had no failure but known ones", pluralize(runs, "run")))
+            }
             Some(_) | None => request.passed(format!("{} passed", pluralize(runs, "run"))),
         }
+    }
+
+    fn has_known_failures(&self) -> bool {
+        let causes = &self.report.causes;
+        let name = self.subject.scenario.name();
+        causes.known.keys().any(|cause| causes.by_scenario.contains_key(&(name.to_owned(), cause.clone())))
     }
 
     fn describe_refusal(&self, reason: &str) -> String {
@@ -122,8 +147,7 @@ impl ScenarioResult<'_> {
 
     fn expectation_item(&self, expectation: &EvaluatedExpectation<'_>, has_passed: bool) -> Option<Item> {
         let Self { report, subject, summary, .. } = *self;
-        let name = format!("expectation `{}` of {}", expectation_title(expectation.key), subject.name);
-        let request = self.request(ItemKind::Expectation, name);
+        let request = self.expectation_request(expectation.key);
         let is_known =
             report.causes.known.contains_key(&unmet_cause(expectation.key, subject.scenario.name()));
         let met = format!("met in {}", pluralize(expectation.counts.met, "run"));

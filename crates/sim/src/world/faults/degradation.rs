@@ -138,7 +138,9 @@ impl<S: System> World<S> {
             latency: latency.clone(),
         });
         self.environment.note_fault(FaultKey::Id(id), nodes, FaultEffect::SlowDisk);
-        Applied::from(fault).unless(nodes & self.view().live_nodes() == 0, NoEffect::NodeDown)
+        Applied::from(fault)
+            .unless(nodes & self.view().live_nodes() == 0, NoEffect::NodeDown)
+            .unless(latency.max() == 0, NoEffect::NoChange)
     }
 
     /// A slowdown ends with `run_for` at the latest, unless it begins after that.

@@ -33,6 +33,9 @@ pub(crate) fn prepare_output(
         return refuse("it is the original of a regression");
     }
     let original = unshrunk_run_path(output);
+    if is_regression && is_unshrunk && is_foreign(&original) {
+        return refuse(&format!("its original cannot be kept, because {} is no capsule", original.display()));
+    }
     if is_regression && is_unshrunk && original.symlink_metadata().is_err() {
         fs::read(output)
             .and_then(|bytes| write(&original, bytes))

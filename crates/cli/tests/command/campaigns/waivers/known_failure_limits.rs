@@ -119,7 +119,7 @@ fn entries_of_another_version_are_named_in_every_run() {
 fn recording_lists_causes_that_only_other_seeds_have() {
     let folder = temp_dir_with("known-rare", &[("whitewater.toml", "system = 'whitewater'\n")]);
     let text = assert_exit(0, &folder, &format!("{TEST_COMMAND} --bug forgets-vote --record-known-failures"));
-    assert_contains(&text, "unlisted cause");
+    assert_contains(&text, " more runs, some causes have occurred only once");
     let rare =
         text.lines().find_map(|line| line.strip_prefix("added ")?.strip_suffix(" (only with other seeds)"));
     let (_, cause) = rare.and_then(|rare| rare.split_once(": ")).unwrap_or_else(|| panic!("{text}"));
