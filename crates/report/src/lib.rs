@@ -2,7 +2,7 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `outcome` | the overall [`result`] of a command, and merging shards |
+//! | `outcome` | the overall result of a command, and merging shards |
 //! | `sections` | the text about one scenario and its failures |
 //! | `overview` | one run on one screen |
 //! | `comparison` | the variants of a scenario, side by side |

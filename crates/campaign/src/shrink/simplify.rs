@@ -19,8 +19,6 @@ const HEARTBEAT_INTERVALS: [Nanos; 3] = [5_000 * MS, 1_000 * MS, 200 * MS];
 /// The factors, in eighths, by which the shrinker tries to scale down the times in a plan.
 const TIME_SCALE_EIGHTHS: [Nanos; 4] = [1, 2, 4, 6];
 
-/// The timeouts of a scenario that sets none.
-
 impl Shrinker<'_> {
     /// Applies all simplifications until none helps any more.
     pub(super) fn simplify_all(&mut self) {

@@ -97,13 +97,12 @@ pub(crate) fn test(
         jobs: &all_jobs,
         report_dir: &test_args.folder.report_dir,
     };
-    let untested_parts = scope.untested_parts(global_args, "run without --only and `skip`");
     let (suite, cluster_plan) = (!rows.is_empty()).then(|| (suite, cluster_plan(&rows, test_args))).unzip();
     let campaign = Campaign {
         args: &fuzz_args,
         scenario_rows: &rows,
         suite,
-        untested_parts,
+        untested_parts: scope.untested_parts(global_args, "run without --only and `skip`"),
         cluster_plan,
         can_resume: !(test_args.record_baseline || test_args.record_known_failures),
         global_args,

@@ -299,47 +299,8 @@ impl TestReport {
         notes.extend(advice_notes(self.advice));
         notes.extend(self.components.iter().flat_map(component_notes));
         notes.extend(self.exemption_notes());
-        for (result @ ScenarioResult { subject, summary, .. }, &skipped_runs) in
-            self.scenario_results().zip(&self.skipped_runs)
-        {
-            let skip_reasons = summary
-                .refused
-                .iter()
-                .filter(|_| summary.status() != ScenarioStatus::Refused && !subject.is_required);
-            notes.extend(skip_reasons.map(|reason| {
-                format!("skipped {} of {}: {reason}", pluralize(skipped_runs, "run"), subject.name)
-            }));
-            // The whole suite has other scenarios for reads.
-            if self.suite.as_ref().is_none_or(|suite| suite.is_filtered())
-                && allows_stale_reads(&subject.scenario.plan(subject.seeds.first()))
-            {
-                notes.push(format!("in {}, {STALE_READS_NOTE}", subject.name));
-            }
-            if let Some(effects) = action_effects(&self.causes, &subject.scenario) {
-                for (note, runs) in [
-                    (LATE_COMMITS_NOTE, effects.late_commit_runs),
-                    (LATE_CONDITION_NOTE, effects.late_condition_runs),
-                ] {
-                    notes.extend(describe_if_nonzero(runs, |runs| {
-                        format!("{note} in {} of {}", pluralize(runs, "run"), subject.name)
-                    }));
-                }
-            }
-            // Only a condition has a time at which it is due. One that a failure has cut short needs no mention.
-            let passed_without =
-                |counts: &ExpectationCounts| summary.held.saturating_sub(counts.met + counts.unmet);
-            for ((_, key), counts) in &summary.expectations {
-                if passed_without(counts) > 0
-                    && (counts.met > 0 || !subject.requires_expectations() || result.has_ended_early())
-                    && matches!(ExpectationKind::from_key(key), ExpectationKind::Condition(..))
-                {
-                    let runs = pluralize(passed_without(counts), "run");
-                    notes.push(format!(
-                        "not checked in {runs} of {}, which ended before it was due: `{key}`",
-                        subject.name
-                    ));
-                }
-            }
+        for (result, &skipped_runs) in self.scenario_results().zip(&self.skipped_runs) {
+            notes.extend(self.scenario_notes(result, skipped_runs));
         }
         notes.extend(
             (self.record.timed && !self.failed_fast)
@@ -360,6 +321,50 @@ impl TestReport {
             format!("skipped {}", pluralize(n, "saved failure"))
         }));
         notes.extend(self.baseline_notes());
+        notes
+    }
+
+    fn scenario_notes(&self, result: ScenarioResult<'_>, skipped_runs: u128) -> Vec<String> {
+        let ScenarioResult { subject, summary, .. } = result;
+        let mut notes = Vec::new();
+        let skip_reasons = summary
+            .refused
+            .iter()
+            .filter(|_| summary.status() != ScenarioStatus::Refused && !subject.is_required);
+        notes.extend(skip_reasons.map(|reason| {
+            format!("skipped {} of {}: {reason}", pluralize(skipped_runs, "run"), subject.name)
+        }));
+        // The whole suite has other scenarios for reads.
+        if self.suite.as_ref().is_none_or(|suite| suite.is_filtered())
+            && allows_stale_reads(&subject.scenario.plan(subject.seeds.first()))
+        {
+            notes.push(format!("in {}, {STALE_READS_NOTE}", subject.name));
+        }
+        if let Some(effects) = action_effects(&self.causes, &subject.scenario) {
+            for (note, runs) in [
+                (LATE_COMMITS_NOTE, effects.late_commit_runs),
+                (LATE_CONDITION_NOTE, effects.late_condition_runs),
+            ] {
+                notes.extend(describe_if_nonzero(runs, |runs| {
+                    format!("{note} in {} of {}", pluralize(runs, "run"), subject.name)
+                }));
+            }
+        }
+        // Only a condition has a time at which it is due. One that a failure has cut short needs no mention.
+        let passed_without =
+            |counts: &ExpectationCounts| summary.held.saturating_sub(counts.met + counts.unmet);
+        for ((_, key), counts) in &summary.expectations {
+            if passed_without(counts) > 0
+                && (counts.met > 0 || !subject.requires_expectations() || result.has_ended_early())
+                && matches!(ExpectationKind::from_key(key), ExpectationKind::Condition(..))
+            {
+                let runs = pluralize(passed_without(counts), "run");
+                notes.push(format!(
+                    "not checked in {runs} of {}, which ended before it was due: `{key}`",
+                    subject.name
+                ));
+            }
+        }
         notes
     }
 
