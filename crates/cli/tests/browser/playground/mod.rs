@@ -188,7 +188,8 @@ fn manually_injected_faults_can_be_undone_downloaded_and_shared() {
     // The viewer shows the crash request and the crash itself as two positions, so step back twice.
     (0..2).for_each(|_| _ = playground.eval_in_viewer("inner.getElementById('back').click()"));
     assert_eq!(playground.node_role("n4"), "leader");
-    playground.assert_download_reproduces(0);
+    // The cut is between two followers, so it has no effect, which leaves the scenario undecided.
+    playground.assert_download_reproduces(3);
 
     playground.eval_in_viewer("page.choose(200)");
     playground.click("#share");
