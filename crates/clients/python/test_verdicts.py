@@ -325,6 +325,7 @@ def check_coverage() -> None:
     skip = 'profile.default.skip = ["eager-rival", "deaf-leader"]'
     undecided = ["UNDECIDED feature PreVote", "UNDECIDED feature CheckQuorum"]
     check("UnknownPreVote", whole, 3, *undecided, hello=features, project=skip)
+    check("UnknownPreVote", whole, 0, hello=features | {"untested": ["PreVote", "CheckQuorum"]}, project=skip)
     waived = "pre_vote_changes_nothing,pre_vote_by_the_rule,steps_down_in_time,stays_with_leader"
     check("UnknownPreVote", f"{whole} --waive {waived}", 0, hello=features, project=skip)
     gap = "not tested: durability of acknowledged entries"

@@ -71,10 +71,7 @@ pub(super) fn record_untested_features(
             suite.add_coverage_gap(feature, remedy);
         }
     }
-    let omissions = (system.runner)().untested();
-    if !omissions.is_empty() {
-        suite.add_coverage_gap(omissions.join(", "), "the adapter leaves these out");
-    }
+    suite.omit((system.runner)().untested().iter().map(ToString::to_string).collect());
     if probe.rejects_forced_timeouts() {
         suite.add_coverage_gap(
             "forced election timeouts",

@@ -91,11 +91,19 @@ impl TestReport {
             if missing.is_empty() {
                 return Some(request.passed("its checks ran"));
             }
-            let properties = BTreeSet::from_iter(missing.iter().map(|check| check.property().name()));
+            if suite.omitted.iter().any(|omission| omission == feature.name) {
+                return Some(request.set_aside("the adapter declares it as untested"));
+            }
+            // A waiver also turns off the other checks of its property, but a kit's adapter is not the user's to edit.
+            let way_out = if suite.is_kit {
+                let properties = BTreeSet::from_iter(missing.iter().map(|check| check.property().name()));
+                format!("waive {}", Vec::from_iter(properties).join(" and "))
+            } else {
+                format!("declare \"{}\" as `untested` in the adapter", feature.name)
+            };
             let reason = format!(
-                "no run checked {}. Report that, raise the budget if it is small, or waive {}",
+                "no run checked {}. Report that, raise the budget if it is small, or {way_out}",
                 Vec::from_iter(missing.into_iter().map(describe)).join(". Nor "),
-                Vec::from_iter(properties).join(" and ")
             );
             (!has_failed).then(|| request.undecided(reason, None))
         };

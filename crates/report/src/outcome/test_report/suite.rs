@@ -38,6 +38,9 @@ pub struct Suite {
     /// The scenarios that the profile's `skip` left out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) skipped: Vec<String>,
+    /// What the adapter declares as `untested`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) omitted: Vec<String>,
     /// With `--for`: the runs that the budget would have given each scenario, by the name in its file.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) budgeted_runs: BTreeMap<String, u64>,
@@ -76,6 +79,7 @@ impl Suite {
             not_tested: Vec::new(),
             filtered: false,
             skipped: Vec::new(),
+            omitted: Vec::new(),
             budgeted_runs: BTreeMap::new(),
             is_kit: false,
             baseline: None,
@@ -96,6 +100,14 @@ impl Suite {
             );
         }
         self.skipped = names;
+    }
+
+    /// Records what the adapter declares as `untested`.
+    pub fn omit(&mut self, omissions: Vec<String>) {
+        if !omissions.is_empty() {
+            self.add_coverage_gap(omissions.join(", "), "the adapter leaves these out");
+        }
+        self.omitted = omissions;
     }
 
     /// Records the runs that the budget pays for, in a scenario that runs for a time instead.

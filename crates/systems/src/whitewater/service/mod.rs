@@ -142,7 +142,8 @@ impl System for ServiceApiSystem {
     }
 
     fn untested() -> Vec<&'static str> {
-        vec!["several messages per poll"]
+        // The library assembles chunks where the adapter cannot see them, and verifies the result by its checksum.
+        vec!["several messages per poll", "snapshot chunks"]
     }
 
     fn abilities(&self) -> &[Ability] {
