@@ -443,7 +443,9 @@ HIDDEN_BUGS = [
 def check_allowances() -> None:
     for allowance, scenario, correct, faulty, symptom in HIDDEN_BUGS:
         hello = {"options": ["members", "snapshot_every"], "hibernates": allowance == "Hibernation"}
-        output = check(correct, f"run {scenario}.json --seeds 3", 0, hello=hello)
+        # This Raft sleeps through the scenario's forced election, which leaves that fault undecided.
+        code, undecided = (3, ["started no election", "1 item undecided"]) if correct == "Hibernates" else (0, [])
+        output = check(correct, f"run {scenario}.json --seeds 3", code, "3 runs passed, 0 failed", *undecided, hello=hello)
         lacks_spare_node = scenario in ("lost", "one-way", "degraded")
         assert ("partly checked" in output) == (lacks_spare_node or allowance in ("ElectsOnDemand", "LongQueue")), output
         if lacks_spare_node:
