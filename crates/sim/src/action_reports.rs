@@ -36,7 +36,7 @@ pub enum NoEffect {
     TooFewMessages,
     /// No message matched.
     NoMessage,
-    /// A `swizzle` would have clogged its first node only after `run_for`.
+    /// The fault would have begun only when `run_for` ends it.
     TooLate,
     /// The cluster has one node.
     NoLink,

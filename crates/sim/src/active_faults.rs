@@ -41,6 +41,13 @@ pub(crate) enum FaultKind {
     Throttle,
 }
 
+impl FaultKind {
+    /// Returns true if the start of the recovery check ends such a fault, unless it is standing.
+    pub(crate) fn ends_with_run_for(self) -> bool {
+        !matches!(self, Self::Node(_) | Self::Throttle)
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Fault {
     pub id: u32,
@@ -57,6 +64,8 @@ pub(crate) struct ActiveFault {
     /// When its `for` is over.
     pub end: Option<Nanos>,
     pub is_standing: bool,
+    /// Whether it began without an effect only because its nodes were down.
+    pub awaits_start: bool,
     /// Whether it is a `kill` or a `stop`.
     pub is_exit: bool,
     pub origin: Origin,
@@ -86,6 +95,7 @@ impl ActiveFault {
             held_nodes: fault.nodes,
             end,
             is_standing: false,
+            awaits_start: false,
             is_exit: false,
             origin: Origin::OtherAction,
             uncounted_as: None,

@@ -106,6 +106,29 @@ fn only_merged_shards_name_a_fault_and_only_if_it_had_no_effect_in_any_run() {
 }
 
 #[test]
+fn fault_of_links_has_an_effect_only_while_they_can_carry_messages() {
+    let actions = [
+        r#"isolate: { node: "n1" }"#,
+        r#"isolate: { node: "n1", one_way: "in" }"#,
+        r#"partition: { groups: [["n1"], ["n2", "n3"]] }"#,
+        r#"clog: { node: "n1" }"#,
+        r#"slow_link: { node: "n1", latency: "20ms" }"#,
+    ];
+    let crash = r#"{ at: "1s", do: { crash: { node: "n1" } }, for: "1s" }"#;
+    for action in actions {
+        for (timing, reason) in [
+            (r#"at: "1500ms", for: "200ms""#, Some("the node was down")),
+            (r#"at: "1500ms", for: "1s""#, None),
+            (r#"at: "5s", for: "1s""#, Some("`run_for` ended")),
+        ] {
+            let fields = format!("timeline: [{crash}, {{ {timing}, do: {{ {action} }} }}]");
+            let text = output_of(&folder_with("links", &fields), "run a.json", reason.map_or(0, |_| 3));
+            assert_says(&text, reason.as_slice());
+        }
+    }
+}
+
+#[test]
 fn built_in_scenarios_give_no_warning() {
     let text = output_of(&folder_with("built-in", ""), "run built-in", 0);
     assert!(!text.contains("no effect"), "{text}");

@@ -105,7 +105,7 @@ pub(crate) fn explain_no_effect(action: &IdleAction, plan: &Plan) -> Option<Stri
         }
         NoEffect::TooFewMessages => "too few messages matched; lower `nth` or `from_nth`, or lengthen `for`",
         NoEffect::NoMessage => "no message was sent on its links meanwhile; change `from`, `to` or the time",
-        NoEffect::TooLate => "`run_for` ended before it had clogged a node; start it earlier",
+        NoEffect::TooLate => "`run_for` ended before it could act; start it earlier",
         NoEffect::NoLink => "a cluster of one node has no links; raise `nodes`",
         NoEffect::NoTimer => {
             "the node had no such timer; `timeout` needs a follower, and `heartbeat` a leader that is not blocked"

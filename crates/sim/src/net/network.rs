@@ -273,11 +273,12 @@ impl Network {
         self.partitions.len() < old_len
     }
 
-    /// Returns true if the partition `id` cuts a link that no older partition cuts.
-    pub(crate) fn adds_cut(&self, id: u32) -> bool {
+    /// Returns true if the partition `id` cuts a link from one of `senders` to one of `receivers` that no older
+    /// partition cuts.
+    pub(crate) fn adds_cut(&self, id: u32, senders: u64, receivers: u64) -> bool {
         let position = self.partition_ids().position(|other| other == id).expect("the partition is active");
-        (0..self.node_count).any(|from| {
-            let own = self.partitions[position].blocked_receivers[from];
+        (0..self.node_count).filter(|from| senders >> from & 1 != 0).any(|from| {
+            let own = self.partitions[position].blocked_receivers[from] & receivers;
             self.partitions[..position]
                 .iter()
                 .fold(own, |links, older| links & !older.blocked_receivers[from])

@@ -63,9 +63,7 @@ impl<S: System> World<S> {
         for ended in partitions.iter().filter(|active| remaining_cuts > 0 && !active.is_standing) {
             self.heal_partition(ended.fault.id);
         }
-        lifetime::end_where(self, |active| {
-            !active.is_standing && !matches!(active.fault.kind, FaultKind::Node(_) | FaultKind::Throttle)
-        });
+        lifetime::end_where(self, |active| !active.is_standing && active.fault.kind.ends_with_run_for());
         self.environment.trace_cluster_event(RecordKind::Settling, remaining_cuts as u64, 0);
     }
 

@@ -3,7 +3,7 @@
 use crate::Finding;
 use crate::generator::runner_for;
 use crate::run::Run;
-use whitewater_scenario::plan::{Action, TimelineEntry, Trigger};
+use whitewater_scenario::plan::{Action, TimelineEntry, TrafficAction, Trigger};
 use whitewater_sim::internal::NoEffect;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::{Record, RecordKind, TraceRetention};
@@ -56,7 +56,24 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
     plan.settles = false;
     let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
     let without = runner_for(&plan).run(plan, &settings).expect("the system accepts the file");
-    let is_in_time = |event: &(u64, u8, RecordKind)| event.0 < run.plan.run_for;
+    // A message that a fault of links kept from a node that is down could have arrived just after its restart.
+    let is_of_idle_links = reports.timeline[index].no_effect == Some(NoEffect::NodeDown)
+        && matches!(
+            run.plan.timeline[index].act,
+            Action::Isolate(..)
+                | Action::Partition(_)
+                | Action::Bridge(_)
+                | Action::Ring
+                | Action::Clog(..)
+                | Action::Traffic(
+                    TrafficAction::Links(_) | TrafficAction::Partition(_) | TrafficAction::CutQuorum(_)
+                )
+        );
+    let is_own = |record: &Record| record.what == RecordKind::Act && record.a as usize == index + 1;
+    let mut later = run.verdict.trace.iter().skip_while(|record| !is_own(record));
+    let restart = later.find(|record| is_of_idle_links && record.what == RecordKind::Started);
+    let end = restart.map_or(run.plan.run_for, |record| record.time.min(run.plan.run_for));
+    let is_in_time = |event: &(u64, u8, RecordKind)| event.0 < end;
     require!(
         behaviour(&run.verdict.trace).filter(is_in_time).eq(behaviour(&without.trace).filter(is_in_time)),
         format!("an entry has an effect, but is reported as {:?}", reports.timeline[index].no_effect),

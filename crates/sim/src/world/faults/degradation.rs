@@ -106,7 +106,7 @@ impl<S: System> World<S> {
             return self.partition_from_rest(&[links.nodes], duration);
         }
         self.log_action(links.action(LinkEffect::Cut), duration);
-        let fault @ Fault { id, .. } = self.faults.create(FaultKind::LinkCut, 0);
+        let fault @ Fault { id, .. } = self.faults.create(FaultKind::LinkCut, links.nodes);
         for (from, to) in links.directions().into_iter().filter(|(from, _)| *from != 0) {
             self.environment.interceptor.begin_cut(id, from, to);
         }
@@ -139,8 +139,8 @@ impl<S: System> World<S> {
         });
         self.environment.note_fault(FaultKey::Id(id), nodes, FaultEffect::SlowDisk);
         Applied::from(fault)
-            .unless(nodes & self.view().live_nodes() == 0, NoEffect::NodeDown)
             .unless(latency.max() == 0, NoEffect::NoChange)
+            .unless(nodes & self.view().live_nodes() == 0, NoEffect::NodeDown)
     }
 
     /// A slowdown ends with `run_for` at the latest, unless it begins after that.

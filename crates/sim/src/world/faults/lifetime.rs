@@ -10,6 +10,7 @@ use crate::record::trace::{RecordDetail, RecordKind};
 use crate::replica::System;
 use crate::world::World;
 use crate::world::faults::FollowUp;
+use crate::world::scene::ClusterState;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::Interference;
 use whitewater_scenario::text::nodes_in_mask;
@@ -185,8 +186,28 @@ pub(super) fn idle_reason(environment: &Environment, fault: NodeFault, node: Nod
     }
 }
 
-/// Records that the faults of a node's disk have an effect, because the node starts while they last.
-pub(super) fn report_disk_faults<S: System>(world: &mut World<S>, node: NodeId) {
+/// Returns true if this is a fault of links, and each of them has an end that is down.
+pub(super) fn has_only_idle_links<S: System>(world: &World<S>, fault: Fault) -> bool {
+    // The clients of a region use the links of its nodes, whether those run or not.
+    if !world.environment.client_routes.is_empty() {
+        return false;
+    }
+    let live_nodes = world.view().live_nodes();
+    let affects_any = |senders: u64| match fault.kind {
+        FaultKind::Partition => world.environment.network.adds_cut(fault.id, senders, live_nodes),
+        FaultKind::Clog | FaultKind::LinkCut | FaultKind::SlowLinks => fault.nodes & senders != 0,
+        _ => true,
+    };
+    // What a node sent just before its crash is still in flight.
+    !affects_any(live_nodes)
+        && !affects_any(
+            world.cluster_view().flights().iter().fold(0, |nodes, flight| nodes | flight.from.bit()),
+        )
+}
+
+/// Records that the faults of a node's disk and links have an effect, because the node starts while they last.
+pub(super) fn report_faults_at_start<S: System>(world: &mut World<S>, node: NodeId) {
+    let live_nodes = world.view().live_nodes() | node.bit();
     let environment = &mut world.environment;
     let mut report = |active: &mut ActiveFault| {
         if active.outlasts(environment.now) {
@@ -198,10 +219,20 @@ pub(super) fn report_disk_faults<S: System>(world: &mut World<S>, node: NodeId) 
             report(active);
         }
     }
-    let is_slow = |active: &&mut ActiveFault| {
-        active.fault.kind == FaultKind::SlowDisk && active.fault.nodes & node.bit() != 0
-    };
-    world.faults.iter_mut().filter(is_slow).for_each(report);
+    for active in world.faults.iter_mut().filter(|active| active.uncounted_as.is_some()) {
+        let Fault { id, kind, nodes } = active.fault;
+        let takes_effect = match kind {
+            FaultKind::Partition => environment.network.adds_cut(id, live_nodes, live_nodes),
+            FaultKind::SlowDisk | FaultKind::Clog | FaultKind::LinkCut | FaultKind::SlowLinks => {
+                active.awaits_start && nodes & node.bit() != 0
+            }
+            _ => false,
+        };
+        // The recovery check restarts nodes too, and only a standing fault is meant for it.
+        if takes_effect && (active.is_standing || environment.now < world.plan.run_for) {
+            report(active);
+        }
+    }
 }
 
 /// Ends the selected faults, and returns them. The caller traces the end of partitions, and updates the nodes.
@@ -209,7 +240,9 @@ pub(crate) fn end_where<S: System>(
     world: &mut World<S>,
     has_ended: impl Fn(&ActiveFault) -> bool,
 ) -> Vec<ActiveFault> {
-    let (mut ended, environment) = (world.faults.remove(has_ended), &mut world.environment);
+    let live_nodes = world.view().live_nodes();
+    let mut ended = world.faults.remove(has_ended);
+    let environment = &mut world.environment;
     for active in &mut ended {
         let Fault { id, kind, nodes } = active.fault;
         conclude(environment, active);
@@ -239,7 +272,8 @@ pub(crate) fn end_where<S: System>(
     for other in world.faults.iter_mut().filter(|other| other.fault.kind == FaultKind::Partition) {
         if other.uncounted_as.is_some()
             && other.outlasts(environment.now)
-            && environment.network.adds_cut(other.fault.id)
+            && (other.is_standing || environment.now < world.plan.run_for)
+            && environment.network.adds_cut(other.fault.id, live_nodes, live_nodes)
         {
             other.report_effect(&mut environment.action_reports);
         }

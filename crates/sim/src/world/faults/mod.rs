@@ -36,6 +36,7 @@ use crate::world::faults::degradation::Links;
 use crate::world::faults::operator::is_operator_action;
 use whitewater_check::types::{At, Nanos, NodeId};
 use whitewater_scenario::draws::{Key, uniform_between};
+use whitewater_scenario::family::Family;
 use whitewater_scenario::plan::{
     Action, AdminRequest, Direction, Interference, MessageFilter, Nth, Target, TrafficAction,
 };
@@ -82,7 +83,17 @@ impl<S: System> World<S> {
         // The action's own step may be what blocks a node, so look before it.
         let waits =
             if matches!(origin, Origin::Timeline(_)) { self.inbox_waits(action, nodes) } else { Vec::new() };
+        let is_standing = matches!(origin, Origin::Timeline(index) if self.plan.timeline[index].standing);
         let applied = self.apply_action(action, nodes, duration, key, origin)?;
+        let is_undone_by_recovery = !is_standing
+            && (action.fault_kind() == Some(Family::Flap)
+                || applied.fault.is_some_and(|fault| fault.kind.ends_with_run_for()));
+        let applied = applied
+            .unless(is_undone_by_recovery && self.environment.now >= self.plan.run_for, NoEffect::TooLate)
+            .unless(
+                applied.fault.is_some_and(|fault| lifetime::has_only_idle_links(self, fault)),
+                NoEffect::NodeDown,
+            );
         for change in &mut self.admin_requests.membership_changes[earlier_changes..] {
             change.origin = origin;
         }
@@ -110,7 +121,8 @@ impl<S: System> World<S> {
         self.environment.digest.add_words(now << 4 | tag, argument);
         if let Some(fault) = applied.fault {
             let active = ActiveFault {
-                is_standing: matches!(origin, Origin::Timeline(index) if self.plan.timeline[index].standing),
+                is_standing,
+                awaits_start: applied.no_effect == Some(NoEffect::NodeDown),
                 is_exit: matches!(action, Action::Traffic(TrafficAction::Kill(_) | TrafficAction::Stop(_))),
                 origin,
                 uncounted_as: applied.no_effect.and(family),
@@ -426,7 +438,8 @@ impl<S: System> World<S> {
                 self.environment.trace.record(at, RecordKind::Partitioned(partition_shape), detail);
             }
         }
-        Some(Applied::from(fault).unless(!self.environment.network.adds_cut(id), NoEffect::AlreadyInEffect))
+        let adds_cut = self.environment.network.adds_cut(id, u64::MAX, u64::MAX);
+        Some(Applied::from(fault).unless(!adds_cut, NoEffect::AlreadyInEffect))
     }
 
     pub(crate) fn heal_partition(&mut self, id: u32) {

@@ -152,7 +152,7 @@ impl<S: System> World<S> {
                 world.monitors.step_down.on_resume(world.environment.current_step_of(node));
                 world.environment.discard_queues_of(node);
                 world.environment.note_fault_end(FaultKey::Crash(node));
-                lifetime::report_disk_faults(world, node);
+                lifetime::report_faults_at_start(world, node);
                 world.start_node(node);
                 // A pause that outlasts the crash applies to the new process.
                 lifetime::update_nodes(world, NodeFault::Pause, node.bit());
