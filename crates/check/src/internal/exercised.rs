@@ -27,7 +27,7 @@ pub enum OptionalCheck {
     StepDown,
     /// A node with an active leader grants no vote.
     LeaderStickiness,
-    /// TimeoutNow is sent only to a node that has caught up.
+    /// The rules for TimeoutNow, which need its name.
     TimeoutNow,
     /// A read that bypasses the log sees every entry committed before the read began.
     LocalReads,

@@ -86,9 +86,7 @@ fn purpose_and_required_input(check: OptionalCheck) -> (&'static str, &'static s
         OptionalCheck::LeaderStickiness => {
             ("CheckQuorum votes", "`leads_unheard` in every node's state, and `granted` in votes")
         }
-        OptionalCheck::TimeoutNow => {
-            ("leadership transfer", "a message named TimeoutNow, and the leader's `progress`")
-        }
+        OptionalCheck::TimeoutNow => ("leadership transfer", "a message named TimeoutNow"),
         OptionalCheck::LocalReads => ("lease reads", "reads that are served with `answer`"),
         OptionalCheck::ReadConfirmation => {
             ("ReadIndex reads", "reads that are served with `answer`, in a run without leases")

@@ -2,8 +2,7 @@
 //! the leader's whole log, and a node acts on TimeoutNow only if it comes from the current term's
 //! leader.
 //!
-//! The checker reads the leader's own matchIndex for the target, so a system that does not expose its
-//! progress is not checked.
+//! The first rule reads the leader's own matchIndex for the target, so it is one of the checks that need `progress`.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
@@ -101,12 +100,11 @@ impl TimeoutNowChecker {
         replica: &(impl Observe + ?Sized),
         violations: &mut Findings,
     ) {
-        // Without the leader's matchIndex for the target, there is nothing to check.
+        violations.mark_exercised(OptionalCheck::TimeoutNow);
         let Some(target_progress) = replica.progress(to).filter(|_| state.role == Role::Leader) else {
             return;
         };
         violations.mark_checked(Property::TransferByTheRule);
-        violations.mark_exercised(OptionalCheck::TimeoutNow);
         // A target that lacks entries may fail the up-to-date check and lose the election (§5.4.1).
         if target_progress.match_index < state.last_index {
             violations.report(Property::TransferByTheRule, at, || {

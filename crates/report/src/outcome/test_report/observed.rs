@@ -94,12 +94,6 @@ impl TestReport {
             if suite.omitted.iter().any(|omission| omission == feature.name) {
                 return Some(request.set_aside("the adapter declares it as untested"));
             }
-            // A wrapped library may hide its matchIndex, which no test requires. The other checks have seen its transfers.
-            if missing == [OptionalCheck::TimeoutNow] && self.check_never_ran(OptionalCheck::MatchIndex) {
-                return Some(
-                    request.set_aside("its rule needs the leader's `progress`, which the system omits"),
-                );
-            }
             // A waiver also turns off the other checks of its property, but a kit's adapter is not the user's to edit.
             let way_out = if suite.is_kit {
                 let properties = BTreeSet::from_iter(missing.iter().map(|check| check.property().name()));
