@@ -102,8 +102,28 @@ fn describe_precious(file: &Path) -> Option<&'static str> {
         Some(if has_field("found") { "a capsule" } else { "a scenario" })
     } else if SOURCE_EXTENSIONS.contains(&&*extension) || start.starts_with(b"#!") {
         Some("source code")
+    } else if ["yml", "yaml"].contains(&&*extension) || is_foreign_document(&text) {
+        Some("a document that Whitewater did not write")
     } else {
         // PowerShell saves a result as UTF-16, whose zeros disappear when it is decoded.
         (start.contains(&0) && (text.is_empty() || text.contains('\0'))).then_some("not text")
     }
+}
+
+/// Returns true for Markdown with a title, or one JSON object, unless it is a result.
+fn is_foreign_document(text: &str) -> bool {
+    const RESULT_MARKS: [&str; 4] =
+        ["\"whitewater/", "\"traceEvents\"", "\"Whitewater scenario\"", "\"AnyLine\""];
+    const RESULT_TITLES: [&str; 5] = [
+        "The bug zoo",
+        "Scenario reference",
+        "The line protocol",
+        "The state machine protocol",
+        "The log store protocol",
+    ];
+    if let Some(title) = text.strip_prefix("# ") {
+        return !RESULT_TITLES.iter().any(|own| title.starts_with(own));
+    }
+    top_level_fields(text).is_ok_and(|fields| !fields.is_empty())
+        && !RESULT_MARKS.iter().any(|mark| text.contains(mark))
 }

@@ -197,10 +197,21 @@ fn no_result_replaces_a_file_that_the_user_maintains() {
     project.write("raft.py", "print()\n");
     project.write("settings", "system = \"whitewater\"\n");
     project.write("raft", "\x7fELF\0\0\0");
+    project.write("README.md", "# My Raft\n\nTested with whitewater.\n");
+    project.write("package.json", r#"{ "name": "raft", "scripts": { "test": "whitewater test" } }"#);
+    project.write("ci.yml", "on: push\n");
     symlink("whitewater.toml", project.path().join("link.txt")).unwrap();
     let regression = project.regressions().remove(0);
     let files = ["whitewater.toml", "whitewater-baseline.json", "scenarios/calm.json", &regression];
-    for file in files.into_iter().chain(["raft.py", "settings", "raft", "link.txt"]) {
+    for file in files.into_iter().chain([
+        "raft.py",
+        "settings",
+        "raft",
+        "link.txt",
+        "README.md",
+        "package.json",
+        "ci.yml",
+    ]) {
         let text = project.read(file);
         for command in [
             "test -k first-leader --budget 1000 -o",
@@ -226,7 +237,20 @@ fn result_in_any_format_can_be_written_again() {
     let formats = ["human", "json", "ndjson", "junit", "csv", "markdown"];
     let runs = formats.map(|format| format!("run calm --vary nodes=3,5 --seeds 1 --format {format}"));
     let others = ["fuzz calm --seeds 1 --format json", "report calm", "export svg calm", "schema", "check"];
-    for command in runs.iter().map(String::as_str).chain(others).chain(["list faults"]) {
+    let exports = ["export chrome-trace calm", "export ndjson calm", "export mermaid calm"];
+    let documents = [
+        "list faults --format json",
+        "check --format json",
+        "why calm --format json",
+        "schema program --format json",
+        "schema --format markdown",
+        "schema program --format markdown",
+        "schema machine",
+        "schema store",
+    ];
+    for command in
+        runs.iter().map(String::as_str).chain(others).chain(exports).chain(documents).chain(["list faults"])
+    {
         project.run(&Vec::from_iter(command.split(' ').chain(["-o", "result"])), 0);
     }
 }
@@ -237,10 +261,15 @@ fn shrinking_a_regression_keeps_its_original() {
     run_case(&project, FAILING_TEST);
     let file = project.regressions().remove(0);
     let text = project.read(&file);
+    let original = file.replace(".json", ".original.json");
+    project.write(&original, FOREIGN_TEXT);
+    assert_contains(&project.run(&["shrink", &file, "-j1", "--budget", "20000"], 2), "cannot be kept");
+    assert_eq!([project.read(&file), project.read(&original)], [&text, FOREIGN_TEXT]);
+    fs::remove_file(project.path().join(&original)).unwrap();
     for _ in 0..2 {
         project.run(&["shrink", &file, "-j1", "--budget", "20000"], 0);
         assert_ne!(project.read(&file), text);
-        assert_eq!(project.read(&file.replace(".json", ".original.json")), text);
+        assert_eq!(project.read(&original), text);
     }
     project.run(&["test", "-j1", "--regressions", "--bug", "votes-twice"], 1);
     project.run(&["test", "-j1", "--regressions"], 0);
