@@ -14,7 +14,7 @@ use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::StyledText;
 use whitewater_campaign::summary::Summary;
-use whitewater_check::exemptions::{Cause, FailureFrequency, KnownFailure};
+use whitewater_check::exemptions::{Cause, ExemptionSource, FailureFrequency, KnownFailure};
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 
 /// The lower bound on the step budget (total simulation steps) in `max_matching_runs`. Every
@@ -77,6 +77,13 @@ impl TestReport {
                     "it no longer occurs, so its entry would hide the bug's return; remove it with",
                     Some(self.record_command("--record-known-failures")),
                 ),
+                None if let Some(budget) = self.budget_that_missed_uncounted(known) => request.undecided(
+                    format!(
+                        "it did not occur, and its entry would hide any number of such failures. If it is rare, add \
+                         `runs = 0` and `budget = {budget}` to the entry; if its bug is fixed, remove it with"
+                    ),
+                    Some(self.record_command("--record-known-failures")),
+                ),
                 None => request.set_aside("did not occur in these runs"),
                 Some(count) if count.runs == 0 => request.set_aside("occurred in a saved failure"),
                 Some(count) => request.set_aside(format!("occurred in {}", pluralize(count.runs, "run"))),
@@ -85,28 +92,40 @@ impl TestReport {
         self.known_failures().into_iter().map(to_item).collect()
     }
 
-    /// Returns true if the absence of a known failure shows that its bug is fixed.
-    pub(super) fn is_fixed(&self, known: &KnownFailure) -> bool {
-        let Some(current) = self.frequency_of(&known.cause, 0) else { return false };
-        // An entry without a count says only that its failure has occurred, so its absence alone proves nothing.
-        let recorded = known.recorded.unwrap_or(FailureFrequency::new(1, current.budget));
+    /// The budget of this test, if it has run everything in which a known failure is expected.
+    fn comparable_budget(&self, known: &KnownFailure) -> Option<u64> {
+        let budget = self.frequency_of(&known.cause, 0)?.budget;
         // Another profile may skip the scenarios in which it occurs, and `--set` may rule out its faults.
         let skips_scenarios = self.suite.as_ref().is_some_and(|suite| !suite.skipped.is_empty());
         let is_comparable = self.has_counted_all_runs(&known.cause)
             && !(self.interrupted || self.exemptions.accepts_all_causes())
             && self.record.subjects.iter().all(|subject| subject.asked.settings.is_empty())
             && counted_in_suite(known).is_none_or(|version| version == SUITE_VERSION)
-            && (recorded.budget == current.budget || !skips_scenarios);
+            && (known.recorded.is_none_or(|recorded| recorded.budget == budget) || !skips_scenarios);
+        is_comparable.then_some(budget)
+    }
+
+    /// The budget of this test, if an absent entry of the project file has no counts and the test could have supplied them.
+    fn budget_that_missed_uncounted(&self, known: &KnownFailure) -> Option<u64> {
+        let is_uncounted = known.recorded.is_none() && known.source == ExemptionSource::Project;
+        self.comparable_budget(known).filter(|budget| is_uncounted && *budget >= MIN_STEP_BUDGET)
+    }
+
+    /// Returns true if the absence of a known failure shows that its bug is fixed.
+    pub(super) fn is_fixed(&self, known: &KnownFailure) -> bool {
+        let Some(budget) = self.comparable_budget(known) else { return false };
+        // An entry without a count says only that its failure has occurred, so its absence alone proves nothing.
+        let recorded = known.recorded.unwrap_or(FailureFrequency::new(1, budget));
         // A rare failure is often absent by chance, but its regression keeps failing until the bug is fixed.
         let has_passed = |test: &Regression| {
             test.status == RegressionStatus::Passed
                 && test.recorded.as_deref() == Some(known.cause.property().name())
         };
         let is_confirmed = recorded.runs > 0
-            && current.budget >= recorded.budget
+            && budget >= recorded.budget
             && self.known_failures().iter().all(|other| self.known_failure_occurrences(other).is_none())
             && self.regressions.iter().flat_map(|regressions| &regressions.results).any(has_passed);
-        is_comparable && (is_confirmed || is_absence_significant(recorded, current.budget))
+        is_confirmed || is_absence_significant(recorded, budget)
     }
 
     /// The runs with a known failure that count towards its limit. With `--for`, a scenario may have had more runs than the
