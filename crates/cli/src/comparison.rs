@@ -62,7 +62,11 @@ impl ComparisonRequest<'_> {
     ) -> Result<ComparedRuns, CliError> {
         let axes = axes(self.base.scenario.variants(), self.varied);
         let choices = combinations(&axes)?;
-        let variants = self.load_variants(&choices, global_args, systems)?;
+        let mut variants = self.load_variants(&choices, global_args, systems)?;
+        // The file's variants may replace what it says itself. That has no row in the table, but `test` would judge it too.
+        if axes.len() > self.varied.len() {
+            variants.extend(self.load_variants(&combinations(self.varied)?, global_args, systems)?);
+        }
         let seeds = self.seeds.or(SeedRange::new(1, DEFAULT_SEED_COUNT));
         let mut rows: Vec<PreparedScenario<'_>> = Vec::new();
         for (scenario, options) in &variants {
@@ -74,7 +78,7 @@ impl ComparisonRequest<'_> {
         if !global_args.quiet {
             eprint(format_args!(
                 "Running {} of {}, {}",
-                pluralize(batches.len() as u64, "variant"),
+                pluralize(choices.len() as u64, "variant"),
                 self.base.file,
                 batches[0].seeds
             ));

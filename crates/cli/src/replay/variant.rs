@@ -5,7 +5,7 @@ use crate::error::CliError;
 use crate::input::batches::load_variant;
 use crate::input::load::LoadedScenario;
 use crate::input::single_run::{prepare_run, select_seed};
-use crate::input::variants::{axes, combinations};
+use crate::input::variants::{VariantChoice, axes, combinations};
 use crate::output::eprint;
 use whitewater_campaign::internal::{Keep, SeedRequest, run_seed};
 use whitewater_scenario::internal::ScenarioExt;
@@ -14,7 +14,7 @@ use whitewater_sim::verdict::Outcome;
 use whitewater_systems::SystemEntry;
 
 /// Returns the first variant in which the seed has its worst outcome, so that the command ends as `run` does, and the
-/// overrides that select it. A scenario without variants is returned as it is.
+/// overrides that select it. The scenario itself counts as the last variant.
 pub(super) fn select_variant(
     base: LoadedScenario,
     selector: &RunSelector,
@@ -26,7 +26,8 @@ pub(super) fn select_variant(
         return Ok((base, selector.changes.clone()));
     }
     let mut worst: Option<(Option<Outcome>, String, LoadedScenario, OverrideArgs)> = None;
-    for choice in combinations(&axes(base.scenario.variants(), &[]))? {
+    let variants = combinations(&axes(base.scenario.variants(), &[]))?;
+    for choice in variants.into_iter().chain([VariantChoice::default()]) {
         let mut changes = selector.changes.clone();
         changes.settings.extend(choice.settings);
         let variant = load_variant(&base.file, &changes, program, systems)?;
@@ -43,8 +44,8 @@ pub(super) fn select_variant(
     let (outcome, name, variant, changes) = worst.expect("the file has a variant");
     let reason =
         if outcome > Some(Outcome::Held) { "in which this seed fails" } else { "as this seed fails in none" };
-    eprint(format_args!(
-        "note: showing the variant `{name}`, {reason}; `--set variant=NAME` selects another"
-    ));
+    let shown =
+        if name.is_empty() { "the scenario itself".to_owned() } else { format!("the variant `{name}`") };
+    eprint(format_args!("note: showing {shown}, {reason}; `--set variant=NAME` selects another"));
     Ok((variant, changes))
 }
