@@ -48,10 +48,14 @@ pub(crate) fn load_scenarios(
         ));
     }
     scenarios.iter_mut().for_each(LoadedScenario::expect_recorded_failure);
+    Ok(scenarios)
+}
+
+/// Prints the warnings about the scenarios.
+pub(crate) fn print_warnings(scenarios: &[LoadedScenario], global_args: &GlobalArgs) {
     if !global_args.quiet {
         scenarios.iter().flat_map(LoadedScenario::warnings).for_each(eprint);
     }
-    Ok(scenarios)
 }
 
 /// Loads a scenario that was loaded before again, with the overrides of one variant.

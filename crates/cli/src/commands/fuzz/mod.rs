@@ -13,7 +13,7 @@ use crate::component::start_components;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::batches::{
-    DEFAULT_SEED_COUNT, PreparedScenario, load_scenarios, prepare_scenarios, requested_seeds,
+    DEFAULT_SEED_COUNT, PreparedScenario, load_scenarios, prepare_scenarios, print_warnings, requested_seeds,
     require_unique_names,
 };
 use crate::input::variants::with_variants;
@@ -40,6 +40,7 @@ pub(crate) fn fuzz(
     let scenarios = if tests_cluster {
         let run_args = SharedRunArgs { scenarios: selection.cluster_paths.clone(), ..fuzz_args.runs.clone() };
         let scenarios = load_scenarios(&run_args, global_args, program, systems)?;
+        print_warnings(&scenarios, global_args);
         require_unique_names(with_variants(scenarios, &run_args.changes, program, systems)?)?
     } else {
         reject_cluster_options(&fuzz_args.runs.changes, names_raft)?;

@@ -21,7 +21,9 @@ use crate::component::start_components;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::paths::file_name;
-use crate::input::batches::{PreparedScenario, load_scenarios, prepare_scenarios, require_unique_names};
+use crate::input::batches::{
+    PreparedScenario, load_scenarios, prepare_scenarios, print_warnings, require_unique_names,
+};
 use crate::input::load::LoadedScenario;
 use crate::input::overrides::uses_default_config;
 use crate::input::systems::select_system;
@@ -226,6 +228,15 @@ fn load_cluster_scenarios(
     let mut fuzz_args = test_args.fuzz_args(project_scenarios.chain(suite_scenarios).collect());
     fuzz_args.runs.changes.pace = baseline.pace();
     let scenarios = load_scenarios(&fuzz_args.runs, global_args, program, systems)?;
+    let warning_count = scenarios.iter().flat_map(LoadedScenario::warnings).count() as u64;
+    if global_args.verbose {
+        print_warnings(&scenarios, global_args);
+    } else if warning_count > 0 && !global_args.quiet {
+        eprint(format_args!(
+            "note: {} about your scenarios; add -v for the details",
+            pluralize(warning_count, "warning")
+        ));
+    }
     reject_capsules(&scenarios)?;
     let mut scenarios =
         require_unique_names(with_variants(scenarios, &fuzz_args.runs.changes, program, systems)?)?;

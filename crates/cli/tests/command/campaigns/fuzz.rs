@@ -441,6 +441,24 @@ fn sigint_exits_with_130_and_keeps_partial_results() {
     assert_eq!((&summary["exit"], &summary["scenarios"][0]["standing"]), (&130.into(), &"unfinished".into()));
 }
 
+#[cfg(unix)]
+#[test]
+#[ignore = "slow"]
+fn interrupted_test_advises_resume_unless_it_was_recording() {
+    for (flag, can_resume) in [("--no-shrink", true), ("--record-known-failures", false)] {
+        let folder = temp_dir_with("test-interrupted", &[("whitewater.toml", "system = 'whitewater'\n")]);
+        let mut command = cli_command(&["test", "-j1", "--budget", "100000000000", flag]);
+        command.current_dir(&folder).stdout(Stdio::null()).stderr(Stdio::piped());
+        let mut child = KillOnDrop(command.spawn().unwrap());
+        let mut lines = BufReader::new(child.0.stderr.take().unwrap()).lines().map(Result::unwrap);
+        lines.find(|line| line.contains("eta ")).unwrap();
+        crate::common::send_signal(&child.0, "SIGINT");
+        let advice = Vec::from_iter(lines.filter(|line| line.contains("--resume")));
+        assert_eq!(!advice.is_empty(), can_resume, "{flag}: {advice:?}");
+        assert_eq!(child.0.wait().unwrap().code(), Some(130));
+    }
+}
+
 #[cfg(target_os = "linux")]
 #[test]
 #[ignore = "slow"]

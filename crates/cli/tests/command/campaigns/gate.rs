@@ -64,6 +64,23 @@ fn broken_cases() -> Vec<Case> {
             ("fault", "timeline"),
         ),
         in_scenario(
+            "without-variant",
+            r#""expect": [{ "committed_at_least": 9999 }], "variants": { "a": { "expect": [] } }"#.to_owned(),
+            ("expectation", "9999"),
+        ),
+        in_scenario(
+            "at-the-end",
+            r#""timeline": [{ "at": "2s", "do": { "isolate": { "node": "leader" } }, "for": "1s" }]"#.to_owned(),
+            ("fault", "timeline"),
+        ),
+        in_scenario(
+            "node-is-down",
+            r#""timeline": [{ "at": "500ms", "do": { "crash": { "node": "n1" } }, "for": "1s" },
+                { "at": "700ms", "do": { "isolate": { "node": "n1" } }, "for": "100ms" }]"#
+                .to_owned(),
+            ("fault", "timeline"),
+        ),
+        in_scenario(
             "idle-chaos",
             format!(r#""chaos": [{{ "every": "300ms", "pick": [{{ {IDLE_DROP} }}] }}]"#),
             ("fault", "chaos"),
@@ -280,6 +297,7 @@ fn every_command_passes_an_unbroken_project() {
     let mut runner = TestRunner::deterministic();
     let fields = format!(
         r#"{CRASH}, "variants": {{ "slow": {{ "latency": "4ms-6ms" }} }}, "measure": ["commit_latency"], "expect": [
+        {{ "never": "n1.role == learner" }}, {{ "never": "n2.role == learner" }}, {{ "never": "n3.role == learner" }},
         {{ "sometimes": "term >= 2" }}, {{ "measured": {{ "what": "commit_latency", "percent": 50, "at_most": "1s" }} }}]"#
     );
     for command in commands(true) {
@@ -336,6 +354,32 @@ fn known_failure_of_a_fixed_bug_is_retired_so_that_the_bug_fails_again() {
     assert!(!project.read("whitewater.toml").contains("known_failure"));
     project.expect("test", 0);
     project.expect(&format!("test {BUG}"), 1);
+}
+
+#[test]
+#[ignore = "slow"]
+fn entry_without_counts_must_occur_or_say_that_it_is_rare() {
+    let entry = "[profile.default]\nbudget = 900_000\n[[known_failure]]\nproperty = 'progress'\n\
+                 cause = 'unmet `always term <= 1` in mine'\nreason = 'r'\n";
+    let project = Project::new("uncounted", CRASH, entry);
+    let (code, output, _) = project.run("test");
+    assert!(code == 3 && unwrapped(&output).contains("add `runs = 0` and `budget = 900000`"), "{output}");
+    project.expect("test -k mine", 0);
+    project.replace("whitewater.toml", "reason", "runs = 0\nbudget = 900000\nreason");
+    project.expect("test", 0);
+}
+
+#[test]
+fn scenario_with_known_failures_does_not_count_them_as_passed_runs() {
+    let entry = "[[known_failure]]\nproperty = 'progress'\ncause = 'unmet `always term <= 1` in mine'\nreason = 'r'\n";
+    let fields = format!(r#"{CRASH}, "expect": [{{ "always": "term <= 1" }}]"#);
+    let project = Project::new("known-item", &fields, entry);
+    let (_, output, _) = project.run("fuzz scenarios --seeds 3 --format json");
+    let document: Value = serde_json::from_str(&output).unwrap();
+    let items = document["result"]["items"].as_array().unwrap();
+    let message = |name: &str| &items.iter().find(|item| item["name"] == name).unwrap()["message"];
+    assert_eq!(message("mine"), "3 runs had no failure but known ones");
+    assert_eq!(message("mine-calm"), "3 runs passed");
 }
 
 #[test]
