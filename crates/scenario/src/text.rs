@@ -2,11 +2,12 @@
 
 use whitewater_check::types::{Nanos, NodeId};
 
-/// Formats a virtual duration: in milliseconds below one second, else in seconds to three decimals.
+/// Formats a virtual duration: in seconds to three decimals, or in a unit in which a shorter one is not 0.
 #[must_use]
 pub fn format_duration(nanos: Nanos) -> String {
     match nanos {
         1_000_000_000.. => format!("{}.{:03}s", nanos / 1_000_000_000, nanos / 1_000_000 % 1_000),
+        1_000..100_000 => format!("{}us", nanos / 1_000),
         _ => format!("{}.{:01}ms", nanos / 1_000_000, nanos / 100_000 % 10),
     }
 }
@@ -64,7 +65,7 @@ mod tests {
     #[test]
     fn durations_below_one_second_are_formatted_in_milliseconds() {
         let formatted_durations =
-            [0, 1_500_000, 999_999_999, 1_000_000_000, 61_234_567_890].map(format_duration);
-        assert_eq!(formatted_durations, ["0.0ms", "1.5ms", "999.9ms", "1.000s", "61.234s"]);
+            [0, 40_000, 1_500_000, 999_999_999, 1_000_000_000, 61_234_567_890].map(format_duration);
+        assert_eq!(formatted_durations, ["0.0ms", "40us", "1.5ms", "999.9ms", "1.000s", "61.234s"]);
     }
 }

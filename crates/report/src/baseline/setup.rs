@@ -108,16 +108,20 @@ pub(super) fn setup_checksum(subject: &Subject) -> String {
                 capacity.measures.clear();
             }
         });
-        without_entry_ids(&Scenario::format_plan(&plan, None, ""))
+        without_names(&Scenario::format_plan(&plan, None, ""))
     };
     checksum(&(1..=BASELINE_SEEDS).map(setup_text).collect())
 }
 
-/// An expectation may need an entry to have an `id`. A trigger that waits for one still names it.
-fn without_entry_ids(text: &str) -> String {
+/// An expectation may need an entry or its node to have a name. A trigger or an action that uses one still has it.
+fn without_names(text: &str) -> String {
     let mut json = parse(text);
     for entry in json.get_mut("timeline").and_then(Value::as_array_mut).into_iter().flatten() {
         remove_field(entry, "id");
+        // An object also selects nodes.
+        if entry["as"].is_string() {
+            remove_field(entry, "as");
+        }
     }
     json.to_string()
 }
