@@ -152,6 +152,13 @@ impl fmt::Display for SystemUnderTest {
 }
 
 impl Subject {
+    /// One run that a command only shows.
+    #[must_use]
+    pub fn of_seed(name: String, file: String, scenario: Scenario, seed: u64, asked: CommandOptions) -> Self {
+        let seeds = SeedRange::single(seed);
+        Self { name, file, variant: None, is_required: false, scenario, seeds, fixed: false, asked }
+    }
+
     /// Identifies the scenario within a campaign. The variants of a file share its path.
     #[must_use]
     pub fn id(&self) -> String {

@@ -54,16 +54,7 @@ pub(crate) fn prepare_run<'a>(
 /// Describes the run for reports.
 pub(crate) fn scenario_info(loaded_scenario: &LoadedScenario, seed: u64, options: CommandOptions) -> Subject {
     let LoadedScenario { name, file, scenario, .. } = loaded_scenario.clone();
-    Subject {
-        name,
-        file,
-        scenario,
-        seeds: SeedRange::single(seed),
-        variant: None,
-        is_required: false,
-        fixed: false,
-        asked: options,
-    }
+    Subject::of_seed(name, file, scenario, seed, options)
 }
 
 /// Returns a usage error that gives the reason why a scenario file cannot be run.

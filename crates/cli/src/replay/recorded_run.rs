@@ -13,7 +13,6 @@ use crate::output::{eprint, refuse_to_overwrite_input};
 use crate::replay::variant::select_variant;
 use std::path::Path;
 use std::slice;
-use whitewater_campaign::seeds::SeedRange;
 use whitewater_report::html::recorded::RecordedRun;
 use whitewater_report::internal::{RunOutput, record_for};
 use whitewater_report::subject::{CommandOptions, Subject};
@@ -92,19 +91,8 @@ pub(crate) fn record_capsule(
     let failure = scenario.recorded_failure().filter(|failure| failure.step <= MAX_EMBEDDED_RUN_STEPS)?;
     let Seeds::Fixed(seed) = scenario.seeds() else { return None };
     let runner = find_system(&scenario.plan(seed).system.name, systems)?;
-    let (name, options) = (
-        failure.property.name().to_owned(),
-        CommandOptions { program: program.to_owned(), ..CommandOptions::default() },
-    );
-    let scenario_info = Subject {
-        name,
-        file,
-        scenario,
-        seeds: SeedRange::single(seed),
-        variant: None,
-        is_required: false,
-        fixed: true,
-        asked: options,
-    };
+    let name = failure.property.name().to_owned();
+    let options = CommandOptions { program: program.to_owned(), ..CommandOptions::default() };
+    let scenario_info = Subject { fixed: true, ..Subject::of_seed(name, file, scenario, seed, options) };
     record_for(scenario_info, runner, RunOutput::Diagram).ok().filter(RecordedRun::is_reproduced)
 }

@@ -177,7 +177,8 @@ fn records_of_the_last_release_are_found() {
 #[test]
 fn test_that_would_leave_out_the_users_code_is_an_error() {
     let repository = Repository::new("unnamed");
-    let (project, quick) = (&repository.0, "-k first-leader --budget 1000");
+    let project = &repository.0;
+    let quick = "-k first-leader --budget 1000";
     repository.test("", quick, 2);
     project.write("whitewater.toml", "# program = 'python3 raft.py'\n");
     repository.test("", quick, 2);

@@ -151,7 +151,8 @@ impl ExternalProgram {
         store: &RunStore,
         effects: &Effects<'_, ProgramNode>,
     ) -> Start<'a> {
-        let (node, time_scale) = (start_state.node, TimeScale::of(self.hello, effects.is_real_time()));
+        let node = start_state.node;
+        let time_scale = TimeScale::of(self.hello, effects.is_real_time());
         let index_offset = Index::from(self.hello.index_offset);
         let Snapshot { last_index, last_term, state } = start_state.snapshot;
         // The program refers to a snapshot by the name it chose in `capture`, which is stored with the snapshot.

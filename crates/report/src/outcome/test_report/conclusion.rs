@@ -398,8 +398,10 @@ impl TestReport {
     /// Names the expectations over many seeds that stay open, because too few runs finished or this is only one shard.
     fn open_expectation_notes(&self) -> Vec<String> {
         const MAX_LISTED_EXPECTATIONS: usize = 3;
-        let (mut notes, mut names) = (Vec::new(), Vec::new());
-        let (mut has_unfinished_runs, mut needed_seeds) = (false, 2);
+        let mut notes = Vec::new();
+        let mut names = Vec::new();
+        let mut has_unfinished_runs = false;
+        let mut needed_seeds = 2;
         let has_one_scenario = self.record.subjects.len() == 1;
         for (ScenarioResult { subject, summary, .. }, expectation) in self.open_expectations() {
             let min_runs = subject.scenario.min_runs();
