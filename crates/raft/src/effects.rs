@@ -107,6 +107,12 @@ pub trait Effects<C> {
         1
     }
 
+    /// With flow control, the max number of this snapshot's chunks that may be in flight to one follower.
+    fn chunks_that_fit(&self, snapshot: &Snapshot) -> u32 {
+        _ = snapshot;
+        1
+    }
+
     /// Store a received snapshot chunk. Chunk 0 starts a new snapshot, and later chunks append to it.
     /// They need not be durable until the `sync` after the [`write`](Self::write) of the complete
     /// snapshot, which has the identifier that came with chunk 0.

@@ -16,7 +16,6 @@ use crate::members::NodeSet;
 use crate::message::{Body, Message};
 use crate::node::Node;
 use crate::progress::Mode;
-use crate::resends::MIN_CHUNK_WAIT;
 use crate::types::{Index, NodeId, Role, Snapshot, Term};
 
 impl<C> Node<C> {
@@ -58,7 +57,6 @@ impl<C: Clone> Node<C> {
         for peer_slot in self.peer_slots() {
             let link = &mut self.links[peer_slot];
             link.entries.on_heartbeat();
-            link.chunks.on_heartbeat();
             let has_advanced = mem::take(&mut link.has_advanced);
             let progress = &self.state.progress[peer_slot];
             if progress.prev_log_index() < self.last_discarded_index() {
@@ -103,6 +101,13 @@ impl<C: Clone> Node<C> {
             <= out.entries_that_fit(after + 1, self.send_window.entries_per_append) as Index
     }
 
+    /// Asks whether the follower has the entry at `index`, unless that has been discarded.
+    pub(crate) fn ask_about(&self, peer_slot: usize, index: Index, out: &mut impl Effects<C>) {
+        if let Some(term) = self.log_after(index).term_at(index) {
+            self.send_heartbeat_at(peer_slot, (term, index), out);
+        }
+    }
+
     fn send_heartbeat_at(
         &self,
         peer_slot: usize,
@@ -120,15 +125,13 @@ impl<C: Clone> Node<C> {
 
     fn send_snapshot_or_heartbeat(&mut self, peer_slot: usize, out: &mut impl Effects<C>) {
         let peer = self.state.voters[peer_slot];
-        let resends = &self.links[peer_slot].chunks;
+        self.links[peer_slot].chunks.on_heartbeat();
         if self.snapshot_in_flight_to(peer).is_none() {
             // A transfer to a node that is down would hold on to a snapshot and to entries for nothing.
             if self.is_responsive(peer) {
                 return self.send_snapshot(peer_slot, out);
             }
-        } else if (self.feature_rules.resends_chunk)(resends.waited(), resends.max_wait().max(MIN_CHUNK_WAIT))
-        {
-            // The heartbeat follows even so, because its reply shows whether heartbeats overtake chunks.
+        } else if self.feature_rules.heartbeat_repeats_chunk {
             self.send_snapshot(peer_slot, out);
         }
         // While probing, the leader takes a rejection of this heartbeat as stale. An acceptance replaces a lost

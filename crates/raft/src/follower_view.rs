@@ -6,7 +6,7 @@ use core::mem;
 use crate::effects::Effects;
 use crate::node::Node;
 use crate::progress::{Mode, Progress};
-use crate::resends::{Link, MIN_CHUNK_WAIT};
+use crate::resends::Link;
 use crate::rules::FeatureRules;
 use crate::types::Index;
 
@@ -19,6 +19,8 @@ const TINY_FLIGHTS_PER_WINDOW: u64 = 1 << 15;
 pub(crate) enum Rejection {
     /// Nothing: the request no longer matters, or may have overtaken slow data.
     Ignored,
+    /// The leader asks about the same index again. Any further rejection confirms this one.
+    Unconfirmed,
     /// The stream continues from matchIndex.
     Rewound,
     /// The leader probes from an earlier index.
@@ -124,13 +126,6 @@ impl<C> FollowerView<'_, C> {
         self.pause();
         if let Some(link) = &mut self.link {
             link.last_sent = 0;
-            link.chunks.on_resend();
-        }
-    }
-
-    pub(crate) fn on_chunk_acknowledged(&mut self) {
-        if let Some(link) = &mut self.link {
-            link.chunks.on_progress(MIN_CHUNK_WAIT, false);
         }
     }
 
@@ -150,9 +145,6 @@ impl<C> FollowerView<'_, C> {
         }
         if before.mode == Mode::Probe {
             let last_sent = link.last_sent;
-            if has_advanced {
-                link.chunks.on_progress(MIN_CHUNK_WAIT, false);
-            }
             // The follower has answered a heartbeat that followed the probe, but not the probe. Ending it resends its entries.
             if match_index == before.prev_log_index() && last_sent > self.progress.match_index {
                 link.entries.on_unanswered();
@@ -184,6 +176,11 @@ impl<C> FollowerView<'_, C> {
         // The follower has got further since, or the stream has already gone back beyond this request.
         if !(progress.match_index..progress.next_index).contains(&prev_log_index) {
             return Rejection::Ignored;
+        }
+        // Jitter lets a heartbeat overtake the message before it, and going back would repeat all later ones too.
+        let is_first = !mem::replace(&mut link.has_rejected, true);
+        if is_first && prev_log_index <= link.last_asked && prev_log_index < progress.prev_log_index() {
+            return Rejection::Unconfirmed;
         }
         if prev_log_index == progress.prev_log_index() || prev_log_index == link.last_asked {
             // The request was a heartbeat, which may have overtaken the entries.

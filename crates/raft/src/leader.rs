@@ -59,10 +59,12 @@ impl<C: Clone> Node<C> {
         let index = self.append(Some(command), out);
         // Heartbeats are only needed when idle (§5.2), so postpone the next one if every follower was
         // sent entries. Do not postpone it while reads are pending, because the heartbeat timer also
-        // resends the ReadIndex confirmation request, or with leases, which that timer renews.
+        // resends the ReadIndex confirmation request, or with leases, which that timer renews. And only
+        // heartbeats can show that a slow link has become fast.
         if self.send_to_ready_followers(out)
             && !self.reads.has_pending()
             && self.features.lease_drift.is_none()
+            && self.links.iter().all(|link| link.entries.max_wait() == 0)
         {
             out.set_timer(Timer::Heartbeat, Reason::Leading);
         }
@@ -237,13 +239,16 @@ impl<C: Clone> Node<C> {
             self.maybe_send_match_check(peer_slot, prev_log_index, out);
         }
         // Every heartbeat during a transfer names the end of the snapshot.
-        if self.snapshot_in_flight_to(self.state.voters[peer_slot]).is_some() {
-            self.links[peer_slot].chunks.on_missing();
+        if self.snapshot_in_flight_to(self.state.voters[peer_slot]).is_some()
+            && self.links[peer_slot].chunks.on_rejection(self.now, self.features.election_timeout_min)
+        {
+            self.send_snapshot(peer_slot, out);
         }
         let has_backlog = self.features.flow_control && self.has_backlog(peer_slot, out);
         match self.follower(peer_slot).on_rejected(prev_log_index, has_backlog, out) {
             // Replies can be delayed or duplicated, and a stale rejection must not undo later progress.
             Rejection::Ignored => return,
+            Rejection::Unconfirmed => return self.ask_about(peer_slot, prev_log_index, out),
             Rejection::Rewound => return self.send_batch(peer_slot, out),
             Rejection::NeedsProbe => {}
         }

@@ -214,6 +214,7 @@ struct Readme;
 
 mod catch_up;
 mod check_quorum;
+mod chunk_window;
 mod disk;
 pub mod effects;
 mod election;

@@ -1,8 +1,7 @@
 //! With flow control, decides when data that a follower lacks is sent again.
 //!
 //! The rule: data is resent as soon as the reply to a later message shows that the follower lacks it. On an ordered link that
-//! proves a loss, so lost entries cost a round trip and at most two heartbeat intervals, and a lost chunk [`MIN_CHUNK_WAIT`].
-//! Silence never causes a resend.
+//! proves a loss, so lost entries cost a round trip and at most two heartbeat intervals. Silence never causes a resend.
 //!
 //! On a slow link, heartbeats may overtake the data, and a copy after each of them would flood the link. So there are two cases
 //! in which the leader lets such replies pass, and a loss takes longer to repair.
@@ -23,6 +22,7 @@
 
 use core::mem;
 
+use crate::chunk_window::ChunkWindow;
 use crate::types::Index;
 
 /// A link that has long lost all data, but no heartbeats, recovers within this many intervals.
@@ -34,8 +34,8 @@ const MIN_PATIENCE: u32 = 8;
 /// A slow link is forgotten after this many intervals without missing data, however slow it was.
 const MAX_QUIET: u32 = 256;
 
-/// The replies to heartbeats do not say whether those were sent before or after a chunk, so the first few prove nothing.
-pub(crate) const MIN_CHUNK_WAIT: u32 = 3;
+/// A copy that is acknowledged within this many intervals has not queued behind the earlier ones.
+const QUICK_COPY_INTERVALS: u32 = 3;
 
 /// On a slow link, one more message may be in flight after this many acknowledgements. A larger step could waste a whole window.
 const ACKNOWLEDGEMENTS_PER_MESSAGE: u32 = 16;
@@ -57,12 +57,14 @@ pub(crate) struct Link {
     pub(crate) has_advanced: bool,
     /// Whether the stream has gone back to matchIndex since that last rose.
     pub(crate) has_rewound: bool,
+    /// Whether the follower has rejected a request since matchIndex last rose.
+    pub(crate) has_rejected: bool,
     /// Whether the follower has rejected entries that the leader has not resent, because the link is slow.
     pub(crate) has_dropped_entries: bool,
     /// The acknowledgements since the link was found slow, or since the follower last dropped entries there.
     acknowledgements: u32,
     pub(crate) entries: Resends,
-    pub(crate) chunks: Resends,
+    pub(crate) chunks: ChunkWindow,
 }
 
 impl Link {
@@ -77,14 +79,13 @@ impl Link {
     pub(crate) fn on_progress(&mut self, match_index: Index) {
         self.has_advanced = true;
         self.has_rewound = false;
+        self.has_rejected = false;
         let starts_over = mem::take(&mut self.has_dropped_entries) || self.entries.backoff() > 0;
         self.acknowledgements = if starts_over { 0 } else { self.acknowledgements.saturating_add(1) };
-        // Jitter lets a heartbeat overtake data too, but only briefly. That may keep a link slow, and not make it so.
-        let min_wait = if self.entries.is_link_slow() { 0 } else { 2 };
         // A copy would be acknowledged to its end. So missing entries that end sooner came in an earlier message.
         let is_before_copy =
             self.copy_end.is_some_and(|end| (self.first_missing..end).contains(&match_index));
-        self.entries.on_progress(min_wait, is_before_copy);
+        self.entries.on_progress(is_before_copy);
         self.copy_end.take_if(|end| *end <= match_index);
     }
 
@@ -107,7 +108,7 @@ pub(crate) struct Resends {
     resent_at: u32,
     is_missing_in_this_interval: bool,
     is_missing_since_resend: bool,
-    /// For how many intervals heartbeats may overtake the data. For entries, it is rarely above 0 on an ordered link.
+    /// For how many intervals heartbeats may overtake the data. It is rarely above 0 on an ordered link.
     patience: u32,
     /// The intervals without missing data since `patience` was set.
     quiet_for: u32,
@@ -143,10 +144,11 @@ impl Resends {
         self.is_missing_since_resend = false;
     }
 
-    /// Records that the follower has acknowledged new data. That was overtaken if it was reported missing for `min_wait`.
-    /// `is_before_copy` says that it was sent before any of the copies.
+    /// Records that the follower has acknowledged new data. `is_before_copy` says that it was sent before any of the copies.
     #[inline]
-    pub(crate) fn on_progress(&mut self, min_wait: u32, is_before_copy: bool) {
+    fn on_progress(&mut self, is_before_copy: bool) {
+        // Jitter lets a heartbeat overtake data too, but only briefly. That may keep a link slow, and not make it so.
+        let min_wait = if self.is_link_slow() { 0 } else { 2 };
         let was_overtaken = if is_before_copy && self.resent_at > 0 {
             self.missing_for >= min_wait
         } else {
@@ -154,7 +156,7 @@ impl Resends {
         };
         if was_overtaken {
             // If the last copy was quick, the earlier ones were lost. Even otherwise they may have been, so they count in part.
-            let were_lost = !is_before_copy && self.waited() < MIN_CHUNK_WAIT;
+            let were_lost = !is_before_copy && self.waited() < QUICK_COPY_INTERVALS;
             let earlier = if were_lost { 0 } else { self.resent_at.min(MAX_BACKOFF.max(self.patience / 2)) };
             let took = self.waited() + earlier;
             // One small message must not make the leader impatient with the next large one.

@@ -1,10 +1,11 @@
 //! Chunked snapshots (§7, figure 13), for states that are too large for one message.
 //!
 //! The driver determines the number of chunks. The leader sends one, waits for the follower to report
-//! how many it has received, and sends the next. A chunk also acts as a heartbeat, and the heartbeat
-//! timer resends a lost one. The follower persists nothing until it has all chunks, so a restart
-//! discards them.
+//! how many it has received, and sends the next; with flow control, [several](crate::chunk_window) are in flight. A chunk
+//! also acts as a heartbeat, and the heartbeat timer resends a lost one. The follower persists nothing until it has all
+//! chunks, so a restart discards them.
 
+use crate::chunk_window::ChunkWindow;
 use crate::effects::Effects;
 use crate::message::{Body, Extension, Message};
 use crate::node::Node;
@@ -12,14 +13,26 @@ use crate::progress::PartialSnapshot;
 use crate::types::{Index, NodeId, Role, Snapshot};
 
 impl<C: Clone> Node<C> {
-    /// §7: sends a snapshot, because the log no longer has the entries that the receiver needs.
+    /// §7: sends a snapshot, because the log no longer has the entries that the receiver needs. Any chunks in flight
+    /// count as lost.
     pub(crate) fn send_snapshot(&mut self, peer_slot: usize, out: &mut impl Effects<C>) {
+        if let Some(link) = self.links.get_mut(peer_slot) {
+            link.chunks.rewind(self.now);
+        }
+        self.send_next_chunks(peer_slot, out);
+    }
+
+    fn send_next_chunks(&mut self, peer_slot: usize, out: &mut impl Effects<C>) {
         let preferred_snapshot = self.preferred_snapshot();
         let to = self.state.voters[peer_slot];
         let match_index = self.state.progress[peer_slot].match_index;
         let partial_snapshot = self.snapshot_transfers.snapshot_for(to, match_index, preferred_snapshot);
         let PartialSnapshot { snapshot, arrived: received_chunk_count } = partial_snapshot;
         let chunk_count = out.pieces(&snapshot);
+        let is_new_transfer = self.snapshot_in_flight_to(to) != Some(snapshot);
+        if let Some(link) = self.links.get_mut(peer_slot).filter(|_| is_new_transfer) {
+            link.chunks = ChunkWindow::default();
+        }
         // Without flow control, a snapshot that fits in one message needs no transfer state, and entries can follow it.
         if chunk_count > 1 || self.features.flow_control {
             self.snapshot_transfers.record_chunk_sent(to, partial_snapshot, self.features.flow_control);
@@ -30,8 +43,16 @@ impl<C: Clone> Node<C> {
             let body = Body::InstallSnapshot(snapshot);
             return out.send(to, Message { term: self.state.current_term, body });
         }
-        let chunk_index = received_chunk_count.min(chunk_count - 1);
-        self.send_extension(to, Extension::Piece { snapshot, piece: chunk_index, pieces: chunk_count }, out);
+        let first = received_chunk_count.min(chunk_count - 1);
+        let chunks = match self.links.get_mut(peer_slot) {
+            Some(link) => {
+                link.chunks.take_sendable(first, chunk_count, out.chunks_that_fit(&snapshot), self.now)
+            }
+            None => first..first + 1,
+        };
+        for piece in chunks {
+            self.send_extension(to, Extension::Piece { snapshot, piece, pieces: chunk_count }, out);
+        }
     }
 
     /// Handles InstallSnapshot with an offset (figure 13): stores the chunk if it is the next one. After
@@ -108,13 +129,24 @@ impl<C: Clone> Node<C> {
         };
         let previous_chunk_count = partial_snapshot.arrived;
         partial_snapshot.arrived = (self.rules.resume_at)(previous_chunk_count, received_chunk_count);
-        // Send only on progress. Otherwise each duplicate reply would start another stream of chunks.
-        if partial_snapshot.arrived > previous_chunk_count {
-            self.follower(peer_slot).on_chunk_acknowledged();
-            self.send_snapshot(peer_slot, out);
-        } else if partial_snapshot.arrived == 0 && previous_chunk_count > 0 {
+        let arrived = partial_snapshot.arrived;
+        let window = self.links.get_mut(peer_slot).map(|link| &mut link.chunks);
+        // Send only on progress, or once for each gap. Otherwise each duplicate reply would start another stream of chunks.
+        if arrived > previous_chunk_count {
+            if let Some(window) = window {
+                window.on_progress(arrived, self.now);
+            }
+            self.send_next_chunks(peer_slot, out);
+        } else if arrived == 0 && previous_chunk_count > 0 {
             // The follower needs the snapshot from its first chunk again, so switch to the latest snapshot.
             partial_snapshot.snapshot = *self.state.log.snapshot();
+            if let Some(window) = window {
+                *window = ChunkWindow::default();
+            }
+        } else if arrived == previous_chunk_count
+            && window.is_some_and(|window| window.on_repeated_reply(arrived, self.now))
+        {
+            self.send_snapshot(peer_slot, out);
         }
     }
 }

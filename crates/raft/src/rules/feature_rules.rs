@@ -29,10 +29,9 @@ pub struct FeatureRules<C> {
     /// With flow control: whether a heartbeat repeats the unacknowledged entries.
     #[doc(hidden)]
     pub heartbeat_repeats_entries: bool,
-    /// With flow control: returns true if a chunk is sent again, given the number of heartbeat intervals in which the
-    /// follower has replied without acknowledging it, and the current limit.
+    /// With flow control: whether a heartbeat repeats the first unacknowledged chunk.
     #[doc(hidden)]
-    pub resends_chunk: fn(u32, u32) -> bool,
+    pub heartbeat_repeats_chunk: bool,
     /// With flow control: returns true if a leader keeps entries for a follower, given whether that is catching up from
     /// a snapshot, and whether it has replied lately.
     #[doc(hidden)]
@@ -81,7 +80,7 @@ impl<C> FeatureRules<C> {
         change_is_complete,
         snapshot_patience: 10,
         heartbeat_repeats_entries: false,
-        resends_chunk: |waited, timeout| waited >= timeout,
+        heartbeat_repeats_chunk: false,
         // A follower is silent for as long as it restores a snapshot.
         retains_entries: |is_catching_up, is_responsive| is_catching_up || is_responsive,
         peers_after_rollback: |restored, _| restored,

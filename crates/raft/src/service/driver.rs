@@ -82,6 +82,7 @@ pub(super) struct Driver<M: StateMachine, S> {
     id: NodeId,
     entries_per_message: usize,
     max_message_bytes: u64,
+    max_bytes_in_flight: u64,
     /// Services that predate events may treat any unknown output as an error.
     reports_events: bool,
     pub(super) persistence: Persistence<S>,
@@ -122,6 +123,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
             id: settings.id,
             entries_per_message: settings.entries_per_message,
             max_message_bytes: settings.max_message_bytes,
+            max_bytes_in_flight: settings.max_bytes_in_flight,
             reports_events: settings.random.is_some(),
             persistence,
             state_machine,
@@ -384,6 +386,10 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
 
     fn pieces(&self, metadata: &Snapshot) -> u32 {
         self.snapshots.count_chunks(metadata)
+    }
+
+    fn chunks_that_fit(&self, _: &Snapshot) -> u32 {
+        self.snapshots.chunks_that_fit(self.max_bytes_in_flight)
     }
 
     fn keep_piece_of(&mut self, _: &Snapshot, chunk_index: u32, chunk_count: u32) {

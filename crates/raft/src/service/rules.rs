@@ -37,6 +37,8 @@ pub struct ServiceRules {
     pub has_too_many_files: fn(usize, usize) -> bool,
     /// How much of a snapshot is collected for one append to its file.
     pub write_buffer_bytes: usize,
+    /// A limit besides that in bytes, for chunks that stand for larger ones.
+    pub max_chunks_in_flight: u32,
     /// Whether a lease is enough to answer an empty node's request to join.
     pub admits_under_lease: bool,
     /// Whether a leader confirms its leadership before it completes a change that appends nothing.
@@ -66,6 +68,7 @@ impl ServiceRules {
         is_task_lost: |is_dropped| is_dropped,
         has_too_many_files: |count, max_count| count > max_count,
         write_buffer_bytes: BUFFER_BYTES,
+        max_chunks_in_flight: u32::MAX,
         // An admission outlasts the lease, and a wrong one loses acknowledged writes.
         admits_under_lease: false,
         confirms_unchanged_members: true,
@@ -77,7 +80,7 @@ impl ServiceRules {
         let flow_control = &self.flow_control;
         FeatureRules {
             heartbeat_repeats_entries: flow_control.heartbeat_repeats_entries,
-            resends_chunk: flow_control.resends_chunk,
+            heartbeat_repeats_chunk: flow_control.heartbeat_repeats_chunk,
             retains_entries: flow_control.retains_entries,
             waits_for_entries_in_flight: flow_control.waits_for_entries_in_flight,
             ignores_rejections_beyond_log: flow_control.ignores_rejections_beyond_log,

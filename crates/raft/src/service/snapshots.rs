@@ -225,6 +225,12 @@ impl SnapshotStore {
         u32::try_from(length.div_ceil(self.chunk_bytes as u64)).unwrap_or(u32::MAX)
     }
 
+    pub(super) fn chunks_that_fit(&self, max_bytes: u64) -> u32 {
+        u32::try_from(max_bytes / self.chunk_bytes as u64)
+            .unwrap_or(u32::MAX)
+            .min(self.rules.max_chunks_in_flight)
+    }
+
     /// Returns the snapshot data to attach to an outgoing message, if the message carries any.
     #[inline]
     pub(super) fn chunk_for<C>(

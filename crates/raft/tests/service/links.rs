@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use whitewater_raft::message::{Body, Extension};
 use whitewater_raft::service::{Builder, Event, NodeId, Raft};
 
 use crate::cluster::{Cluster, Disk, HEARTBEAT};
@@ -51,6 +52,41 @@ fn leave_behind(cluster: &mut Cluster, bytes: usize, compacting: &[u8]) {
         cluster.call(id, Raft::compact).unwrap();
     }
     cluster.restart(2);
+}
+
+/// The chunks that node 2 has been sent, less those that it has reported.
+fn chunks_in_flight(cluster: &Cluster) -> u32 {
+    let mut sent = 0;
+    let mut arrived = 0;
+    for envelope in &cluster.sent {
+        if let Body::Extension(Extension::Piece { .. }) = envelope.message().body {
+            sent += 1;
+        } else if let Body::Extension(Extension::PieceReply { .. }) = envelope.message().body {
+            arrived += 1;
+        }
+    }
+    sent - arrived
+}
+
+#[test]
+fn chunks_fill_a_distant_link_up_to_the_limit_in_bytes_and_do_not_queue_on_a_slow_one() {
+    for (latency, chunk_time, expected, max_seconds) in
+        [(HEARTBEAT, Duration::ZERO, 8, 4), (Duration::ZERO, HEARTBEAT, 2, 11)]
+    {
+        let mut cluster = Cluster::new(|builder| builder.snapshot_chunk_bytes(100).max_bytes_in_flight(850));
+        leave_behind(&mut cluster, 10_000, &[0]);
+        cluster.links.latency = latency;
+        cluster.links.chunk_time = chunk_time;
+        let end = cluster.now + Duration::from_secs(max_seconds);
+        let mut max_in_flight = 0;
+        while lag(&cluster) > 0 {
+            assert!(cluster.now < end, "{latency:?}");
+            cluster.run_for(HEARTBEAT / 2);
+            max_in_flight = max_in_flight.max(chunks_in_flight(&cluster));
+        }
+        // The last chunk is answered like an AppendEntries, and none was sent twice.
+        assert_eq!((max_in_flight, chunks_in_flight(&cluster)), (expected, 1), "{latency:?}");
+    }
 }
 
 #[test]

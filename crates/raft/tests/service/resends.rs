@@ -73,8 +73,9 @@ fn each_of_a_few_losses_costs_one_heartbeat_whatever_came_before() {
             link.losses_left = [0, 0, 1, 6][below(4)];
             link.write(SIZES[below(3)], [0, 0, 3, 15, 60][below(5)]);
         }
-        // Half a minute is enough to forget a slow link.
+        // Half a minute is enough to forget a slow link, also for a leader that is too busy to need heartbeats.
         for _ in 0..600 {
+            link.cluster.propose_many(0, seed as usize % 2);
             link.step(0);
         }
         let losses = 1 + below(3);

@@ -341,6 +341,10 @@ impl NodeEffects<Command> for DriverEffects<'_, '_> {
         self.driver_state.options.chunks_per_snapshot
     }
 
+    fn chunks_that_fit(&self, _: &raft::Snapshot) -> u32 {
+        self.driver_state.options.chunks_in_flight()
+    }
+
     fn keep_piece_of(&mut self, snapshot: &raft::Snapshot, chunk: u32, chunk_count: u32) {
         self.effects.store_chunk(snapshot.last_index, chunk + 1, chunk_count);
     }

@@ -257,6 +257,13 @@ impl Options {
         if self.flow_control == Some(false) { &abilities[1..] } else { abilities }
     }
 
+    /// How many chunks fit in the service's default window of bytes.
+    pub(super) fn chunks_in_flight(&self) -> u32 {
+        let chunk_bytes =
+            self.sizes.map_or(MIB, |sizes| sizes.state.div_ceil(self.chunks_per_snapshot.into()));
+        u32::try_from(4 * MIB / chunk_bytes.max(1)).expect("the window is below 4 GiB")
+    }
+
     fn has_flow_control(&self) -> bool {
         self.flow_control.unwrap_or(self.sizes.is_some())
     }

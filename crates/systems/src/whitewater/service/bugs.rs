@@ -100,7 +100,7 @@ impl Bug {
         let mut rules = ServiceRules::CORRECT;
         match self {
             Self::RefusesWritesDuringTransfer => rules.waits_for_transfers = true,
-            Self::HeartbeatsRepeatChunks => rules.flow_control.resends_chunk = |_, _| true,
+            Self::HeartbeatsRepeatChunks => rules.flow_control.heartbeat_repeats_chunk = true,
             Self::HeartbeatsRepeatEntries => rules.flow_control.heartbeat_repeats_entries = true,
             Self::CompactsDuringRestore => {
                 rules.flow_control.retains_entries = |_, is_responsive| is_responsive
