@@ -45,7 +45,7 @@ pub struct Features {
     ///
     /// **Never give an empty node an ID that the cluster has used before.** While it catches up, it passes through the
     /// configurations in which that ID is a voter, and can elect a leader that lacks committed entries. Only a
-    /// [`Builder::member`](crate::service::Builder::member) can take an old ID.
+    /// node of the [service API](crate::service) can take an old ID.
     pub members: bool,
     /// Enables single-node changes (thesis §4.1): one voter is added or removed without joint consensus.
     pub single_changes: bool,

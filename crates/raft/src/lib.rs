@@ -13,7 +13,7 @@
 //! | handle the results | [`Output`](service::Output), [`RequestId`](service::RequestId), [`Error`](service::Error) |
 //! | store its state | [`Update`](service::Update), [`Saved`](service::Saved), [`SavedSnapshot`](service::SavedSnapshot), [`LogEntry`](service::LogEntry), [`HardState`] |
 //! | keep a large state | [`SnapshotFiles`](service::SnapshotFiles), [`FrozenState`](service::FrozenState), [`Task`](service::Task) |
-//! | apply a retry once | [`Sessions`](service::Sessions), [`Session`](service::Session) |
+//! | apply a retry once | [`Sessions`](service::Sessions), [`Raft::open_session`](service::Raft::open_session), [`Session`](service::Session) |
 //! | monitor it | [`Status`](service::Status), [`Event`](service::Event), [`Members`], [`NodeSet`] |
 //!
 //! # The sans-I/O node
@@ -90,6 +90,7 @@
 //! - **thesis §10.2, flow control.** [`max_in_flight`](features::Features::max_in_flight) limits the
 //!   unacknowledged entries per follower. With [`flow_control`](features::Features::flow_control), which the service
 //!   API always uses, `flow_control.rs` resends only lost data, and retains entries instead of postponing compaction.
+//!   `chunk_window.rs` keeps several chunks of a snapshot in flight.
 //!
 //! # Deviations
 //!

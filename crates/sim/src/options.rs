@@ -24,8 +24,6 @@ pub enum StandardOption {
     EntriesPerAppend,
     /// The most entries in flight to one follower.
     MaxInFlight,
-    /// The nodes do not tell which cluster they belong to.
-    NoIdentity,
     /// A node asks whether it could win before it starts an election.
     PreVote,
 }
@@ -41,7 +39,6 @@ impl StandardOption {
             Self::SnapshotChunks => "snapshot_pieces",
             Self::EntriesPerAppend => "entries_per_append",
             Self::MaxInFlight => "max_in_flight",
-            Self::NoIdentity => "no_identity",
             Self::PreVote => "pre_vote",
         }
     }

@@ -120,7 +120,6 @@ pub const SYSTEMS: &[SystemEntry] = &[
         supports: &[
             "the options of whitewater, except single_changes and recover_wiped",
             "detection of empty and outdated disks (set members to the initial number of voters)",
-            "no_identity (1 starts nodes with Builder::new, without that detection)",
             "planted bugs of its own, such as admits-empty-voter",
             "membership changes in which a new voter is a learner first (so membership/old-majority-lost fails)",
         ],

@@ -13,7 +13,7 @@ use whitewater_raft::service::{BoxError, Builder, Index, MemoryStorage, NodeId, 
 const ENTRIES_TO_COMMIT: u64 = 192_000;
 const COMMAND_PAYLOAD: [u8; 16] = [7; 16];
 const ENTRIES_PER_COMPACTION: u64 = 10_000;
-const CASES_PER_BATCH_SIZE: usize = 3;
+const CASES_PER_BATCH_SIZE: usize = 2;
 
 /// Builds a table of committed entries per CPU second, for both libraries and two batch sizes.
 pub(crate) fn commit_throughput_table() -> Table {
@@ -22,10 +22,8 @@ pub(crate) fn commit_throughput_table() -> Table {
         bench_cases.push(BenchCase::new(format!("raft-rs, {batch_size} per batch"), move || {
             run_raft_rs(batch_size)
         }));
-        for (constructor, is_member) in [("member", true), ("new", false)] {
-            let name = format!("whitewater-raft (`Builder::{constructor}`), {batch_size} per batch");
-            bench_cases.push(BenchCase::new(name, move || run_whitewater_raft(batch_size, is_member)));
-        }
+        let name = format!("whitewater-raft, {batch_size} per batch");
+        bench_cases.push(BenchCase::new(name, move || run_whitewater_raft(batch_size)));
     }
     let measurements = measure_interleaved(&mut bench_cases, 5);
     let description = "Three nodes on one thread, each library with its own in-memory storage, PreVote and CheckQuorum, and no \
@@ -68,23 +66,27 @@ impl StateMachine for ByteCounter {
     }
 }
 
-fn run_whitewater_raft(batch_size: u64, is_member: bool) -> u64 {
+fn run_whitewater_raft(batch_size: u64) -> u64 {
     let commit_entries = || -> Result<u64, BoxError> {
-        let (node_ids, now) = ([0, 1, 2].map(NodeId), Duration::from_secs(5));
-        let start = |builder: Builder, storage| {
-            builder.snapshot_every(ENTRIES_PER_COMPACTION).start(Duration::ZERO, storage, ByteCounter(0))
-        };
+        let node_ids = [0, 1, 2].map(NodeId);
+        let mut now = Duration::from_secs(5);
         let start_node = |id: NodeId| {
-            let node = start(Builder::new(id, node_ids), MemoryStorage::default())?;
-            // A member takes over the initial voters, which is shorter than adding them.
-            if is_member { start(Builder::member(id, 1), node.into_storage()) } else { Ok(node) }
+            let builder = Builder::member(id, 1).snapshot_every(ENTRIES_PER_COMPACTION);
+            builder.start(Duration::ZERO, MemoryStorage::default(), ByteCounter(0))
         };
         let mut nodes = node_ids.into_iter().map(start_node).collect::<Result<Vec<_>, _>>()?;
         let mut in_flight = VecDeque::new();
-        nodes[0].campaign(now)?;
-        for round in 0..=ENTRIES_TO_COMMIT / batch_size {
-            for _ in (0..batch_size).filter(|_| round > 0) {
-                nodes[0].propose(now, COMMAND_PAYLOAD.into())?;
+        nodes[0].bootstrap(now, node_ids)?;
+        let mut rounds_left = ENTRIES_TO_COMMIT / batch_size;
+        while rounds_left > 0 {
+            if nodes[0].members().voters.len() < node_ids.len() {
+                now += Duration::from_millis(100);
+                nodes[0].tick(now)?;
+            } else {
+                rounds_left -= 1;
+                for _ in 0..batch_size {
+                    nodes[0].propose(now, COMMAND_PAYLOAD.into())?;
+                }
             }
             loop {
                 for node in &mut nodes {

@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 
 use postcard::to_vec;
-use redb::{Database, TableDefinition};
+use redb_2::{Database, TableDefinition};
 use whitewater_raft::service::{HardState, LogEntry, Members, NodeId, Payload, SavedSnapshot, Session};
 
 use crate::cluster::Cluster;
@@ -15,7 +15,7 @@ use crate::kv::store::Put;
 use crate::kv::wire::Request;
 use crate::retry_until_some;
 
-pub(crate) const TESTS: [(&str, fn()); 12] = [
+pub(crate) const TESTS: [(&str, fn()); 14] = [
     ("changed_value_in_a_closed_file_is_refused", changed_value_in_a_closed_file_is_refused),
     ("clients_can_tell_two_clusters_apart", clients_can_tell_two_clusters_apart),
     ("local_cluster_outlives_one_lost_file", local_cluster_outlives_one_lost_file),
@@ -27,6 +27,8 @@ pub(crate) const TESTS: [(&str, fn()); 12] = [
     ("file_of_another_cluster_is_refused", file_of_another_cluster_is_refused),
     ("large_values_do_not_grow_the_log", large_values_do_not_grow_the_log),
     ("retried_write_is_applied_once", retried_write_is_applied_once),
+    ("init_completes_once_the_last_founder_runs", init_completes_once_the_last_founder_runs),
+    ("damaged_old_file_is_left_unchanged", damaged_old_file_is_left_unchanged),
     ("files_of_format_1_open", files_of_format_1_open),
 ];
 
@@ -234,7 +236,8 @@ fn large_values_do_not_grow_the_log() {
 fn retried_write_is_applied_once() {
     let mut cluster = Cluster::start("disk");
     let mut client = cluster.client();
-    let first_write = Request::PutOnce(Session::new(7, 0), Put { key: "a".into(), value: "first".into() });
+    let first_write =
+        Request::PutOnce(Session::from_words([7, 0, 1]), Put { key: "a".into(), value: "first".into() });
     retry_until_some("a write", || client.call(&first_write).ok());
     cluster.retry(&["put", "a", "second"]);
     cluster.restart_all();
@@ -273,4 +276,29 @@ fn files_of_format_1_open() {
     cluster.wipe(0).unwrap();
     cluster.restart(0);
     assert!(cluster.await_exit(0).contains("its storage is empty"));
+}
+
+fn damaged_old_file_is_left_unchanged() {
+    let mut cluster = Cluster::without_nodes("disk");
+    write_format_1(&cluster.file(0), NodeId(0));
+    let whole = fs::read(cluster.file(0)).unwrap();
+    let mut changed = whole.clone();
+    changed[whole.windows(6).position(|window| window == b"in log").unwrap()] = b'X';
+    for bytes in [&changed[..], &whole[..5_000], &whole[..whole.len() / 2]] {
+        fs::write(cluster.file(0), bytes).unwrap();
+        cluster.restart(0);
+        assert!(cluster.await_exit(0).contains("run `kv remove 1`") && !cluster.log(0).contains("panicked"));
+        assert!(fs::read(cluster.file(0)).unwrap() == bytes);
+    }
+}
+
+fn init_completes_once_the_last_founder_runs() {
+    let mut cluster = Cluster::without_nodes("disk");
+    cluster.restart(0);
+    cluster.restart(1);
+    cluster.client().bootstrap(&[0, 1, 2].map(NodeId)).unwrap();
+    retry_until_some("a warning", || cluster.log(0).contains("cannot found a cluster without").then_some(()));
+    assert_eq!(cluster.client().find_member(), None);
+    cluster.restart(2);
+    await_status(&cluster, |status| status.contains("voters {n1, n2, n3}, learners {}"));
 }

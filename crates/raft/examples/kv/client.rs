@@ -34,10 +34,6 @@ fn send(address: SocketAddr, frame: &Frame, timeout: Duration) -> io::Result<Tcp
     wire::write(&stream, frame).map(|()| stream)
 }
 
-fn exchange(address: SocketAddr, frame: &Frame) -> io::Result<Response> {
-    wire::read(&send(address, frame, wire::TIMEOUT)?)
-}
-
 /// Asks a node about itself, and does not wait for one that hangs.
 fn inspect(address: SocketAddr, request: Request) -> io::Result<Response> {
     wire::read(&send(address, &Frame::Client(request), 2 * NODE_TIMEOUT)?)
@@ -137,7 +133,7 @@ impl Client {
             thread::sleep(RETRY_DELAY);
         }
         let reason = last_refusal.unwrap_or("no node answers; start them with `kv cluster`".to_owned());
-        let is_read = matches!(request, Request::Get(_) | Request::Status | Request::CommitIndex);
+        let is_read = matches!(request, Request::Get(_) | Request::Status | Request::OpenSession);
         let warning = if may_take_effect && !is_read { "; the request may still take effect" } else { "" };
         Err(format!("gave up after {:?}: {reason}{warning}", wire::TIMEOUT))
     }
@@ -147,8 +143,9 @@ impl Client {
         let session = match self.session.take() {
             Some(session) => session.next(),
             None => {
-                let commit_index = self.call(&Request::CommitIndex)?.and_then(|index| index.parse().ok());
-                Session::new(super::random(), commit_index.ok_or("the leader sent no commit index")?)
+                let text = self.call(&Request::OpenSession)?.unwrap_or_default();
+                let words = Vec::from_iter(text.split(' ').filter_map(|word| word.parse().ok()));
+                Session::from_words(words.try_into().map_err(|_| "the node sent no session")?)
             }
         };
         self.call(&Request::PutOnce(session, put))?;
@@ -174,6 +171,12 @@ impl Client {
 
     /// Describes a cluster that has no leader.
     pub(crate) fn describe_nodes(&self) -> String {
+        let (lines, statuses) = self.describe_each_node();
+        format!("there is no leader\n{lines}\n{}", recovery_advice(&statuses))
+    }
+
+    /// Returns a line or two about each node, and the status of those that have one.
+    fn describe_each_node(&self) -> (String, Vec<(NodeId, String)>) {
         let (mut lines, mut statuses) = (Vec::new(), Vec::new());
         for (node, address) in self.nodes() {
             lines.push(match inspect(address, Request::LocalStatus) {
@@ -185,7 +188,7 @@ impl Client {
                 _ => format!("{node} does not answer at {address}"),
             });
         }
-        format!("there is no leader\n{}\n{}", lines.join("\n"), recovery_advice(&statuses))
+        (lines.join("\n"), statuses)
     }
 
     pub(crate) fn add(&mut self, node: NodeId) -> Result<(), String> {
@@ -194,38 +197,47 @@ impl Client {
         result.map(drop).map_err(|error| format!("{node} was added as a learner, but not promoted: {error}"))
     }
 
-    /// Founds a cluster on the first of `nodes`, and adds the others.
-    pub(crate) fn init(&mut self, nodes: &[NodeId]) -> Result<(), String> {
-        self.check_all_empty(nodes)?;
-        let (founder, others) = nodes.split_first().ok_or("name at least one node")?;
-        match exchange(self.addresses[usize::from(founder.0)], &Frame::Client(Request::Bootstrap)) {
-            Ok(Response::Ok(_)) => others.iter().try_for_each(|node| self.add(*node)),
-            Ok(Response::Error(reason)) => Err(reason),
-            _ => Err(format!("{founder} did not answer; see `kv status`")),
+    /// Founds a cluster of `founders`, and waits until all of them vote.
+    pub(crate) fn init(&mut self, founders: &[NodeId], election_timeout: Duration) -> Result<(), String> {
+        if let Some(node) = self.find_member() {
+            return Err(format!("{node} already belongs to a cluster; use `kv add` to extend it"));
+        }
+        let first = self.bootstrap(founders)?;
+        // A node that has just started listens for two max election timeouts.
+        let deadline = Instant::now() + 4 * election_timeout + wire::TIMEOUT / 2;
+        loop {
+            // The read succeeds once the others are being promoted, and the unchanged configuration once they are.
+            match self.call(&Request::CommitIndex) {
+                Ok(_) => return self.call(&Request::Promote(first)).map(drop),
+                Err(_) if Instant::now() >= deadline => {
+                    return Err(format!(
+                        "{first} waits for all founders to run\n{}",
+                        self.describe_each_node().0
+                    ));
+                }
+                Err(_) => {}
+            }
         }
     }
 
-    /// Waits for `nodes` to run, and returns an error if any node at all belongs to a cluster.
-    pub(crate) fn check_all_empty(&self, nodes: &[NodeId]) -> Result<(), String> {
+    /// Tells the first of `founders` to found a cluster once all are running and empty. Returns that node.
+    pub(crate) fn bootstrap(&self, founders: &[NodeId]) -> Result<NodeId, String> {
+        let first = *founders.iter().min().ok_or("name at least one node")?;
+        let address = self.addresses[usize::from(first.0)];
         let deadline = Instant::now() + wire::TIMEOUT;
-        for (node, address) in self.nodes() {
-            loop {
-                match exchange(address, &Frame::Client(Request::LocalStatus)) {
-                    Ok(Response::Ok(None)) => break,
-                    Ok(_) => {
-                        return Err(format!(
-                            "{node} already belongs to a cluster; use `kv add` to extend it"
-                        ));
-                    }
-                    Err(_) if !nodes.contains(&node) => break,
-                    Err(_) if Instant::now() < deadline => thread::sleep(RETRY_DELAY),
-                    Err(error) => {
-                        return Err(format!("{node} does not answer at {address} ({error}); start it first"));
-                    }
-                }
+        while let Err(error) = inspect(address, Request::Found(founders.to_vec())) {
+            if Instant::now() >= deadline {
+                return Err(format!("{first} does not answer at {address} ({error}); start it first"));
             }
+            thread::sleep(RETRY_DELAY);
         }
-        Ok(())
+        Ok(first)
+    }
+
+    /// Returns a node that belongs to a cluster. Unlike the library, the client also knows the nodes that are no founders.
+    pub(crate) fn find_member(&self) -> Option<NodeId> {
+        let is_member = |address| matches!(inspect(address, Request::LocalStatus), Ok(Response::Ok(Some(_))));
+        self.nodes().find(|(_, address)| is_member(*address)).map(|(node, _)| node)
     }
 
     fn nodes(&self) -> impl Iterator<Item = (NodeId, SocketAddr)> {

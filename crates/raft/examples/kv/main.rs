@@ -9,6 +9,7 @@
 
 pub(crate) mod client;
 pub(crate) mod disk;
+mod old_files;
 mod server;
 pub(crate) mod snapshots;
 pub(crate) mod store;
@@ -105,9 +106,13 @@ impl Arguments {
         self.data.join(format!("{id}.redb"))
     }
 
+    fn election_timeout(&self) -> Duration {
+        Duration::from_millis(self.election_ms.into())
+    }
+
     fn builder(&self, id: NodeId) -> Builder {
-        let timeout = Duration::from_millis(self.election_ms.into());
-        let builder = Builder::member(id, random())
+        let timeout = self.election_timeout();
+        let builder = Builder::member(id, RandomState::new().hash_one(0))
             .election_timeout(timeout..=2 * timeout)
             .heartbeat(timeout / 10)
             .snapshot_every(self.snapshot_every)
@@ -151,27 +156,25 @@ impl Arguments {
 
 type OpenStorage<S> = fn(&Path) -> Result<S, BoxError>;
 
-pub(crate) fn random() -> u64 {
-    RandomState::new().hash_one(0)
-}
-
 /// Runs the local nodes until all of them have stopped.
 fn run_cluster<S: Storage<Command> + 'static>(
     arguments: &Arguments,
-    mut client: Client,
+    client: Client,
     open_storage: OpenStorage<S>,
 ) -> Result<(), BoxError> {
     let nodes = arguments.node_ids(&LOCAL_NODES)?;
-    let has_snapshots = nodes.iter().any(|id| arguments.path(*id).with_extension("snapshots").exists());
+    let has_any = |extension| nodes.iter().any(|id| arguments.path(*id).with_extension(extension).exists());
     let log_error = |error: &dyn Display| eprintln!("error: {error}");
-    thread::spawn(move || match (client.check_all_empty(&nodes), has_snapshots) {
-        // At every start but the first, a cluster exists.
-        (Err(_), _) => {}
-        (Ok(()), true) => {
-            log_error(&"only snapshots remain; restore the databases, or run `kv init` to start over")
-        }
-        (Ok(()), false) => _ = client.init(&nodes).inspect_err(|error| log_error(error)),
-    });
+    if !has_any("snapshots") {
+        thread::spawn(move || {
+            // At every start but the first, a cluster exists.
+            if client.find_member().is_none() {
+                _ = client.bootstrap(&nodes).inspect_err(|error| log_error(error));
+            }
+        });
+    } else if !has_any("redb") {
+        log_error(&"only snapshots remain; restore the databases, or run `kv init` to start over");
+    }
     thread::scope(|scope| {
         for node in LOCAL_NODES {
             scope
@@ -188,7 +191,7 @@ fn run<S: Storage<Command> + 'static>(open_storage: OpenStorage<S>) -> Result<()
     match &arguments.action {
         Action::Cluster => run_cluster(&arguments, client, open_storage)?,
         Action::Serve { node } => arguments.serve(*node, open_storage)?,
-        Action::Init { nodes } => client.init(&arguments.node_ids(nodes)?)?,
+        Action::Init { nodes } => client.init(&arguments.node_ids(nodes)?, arguments.election_timeout())?,
         Action::Put { key, value } => {
             client.put(Put { key: key.as_str().into(), value: value.as_str().into() })?
         }

@@ -19,10 +19,6 @@ use super::wire::{self, Frame, MAX_PUT_BYTES, Request, Response};
 const MAX_CONNECTIONS: usize = 256;
 const QUEUE_LENGTH: usize = 64;
 
-/// How long a promotion waits for its learner before the client hears of it. It must be below `wire::TIMEOUT`.
-const PROMOTION_WAIT: Duration = Duration::from_secs(8);
-const PROMOTION_RETRY_DELAY: Duration = Duration::from_millis(10);
-
 type Node<S> = Raft<Sessions<Store>, S>;
 
 enum Input {
@@ -71,8 +67,8 @@ pub(crate) fn run(
                     match submit(&mut raft, now, &request) {
                         Err(error) if error.is_fatal() => return Err(error),
                         Err(error) => _ = responder.send(error_response(&raft, &error)),
-                        Ok(Some(id)) => _ = pending_requests.insert(id, (request, responder)),
-                        Ok(None) => _ = responder.send(success_response(&raft, &request)),
+                        Ok(Submitted::Pending(id)) => _ = pending_requests.insert(id, (request, responder)),
+                        Ok(Submitted::Done(response)) => _ = responder.send(response),
                     }
                 }
             }
@@ -110,12 +106,16 @@ fn log(line: impl Display) {
     _ = io::stderr().write_all(format!("{line}\n").as_bytes());
 }
 
-/// Starts a request. Returns `None` if it is already complete.
+enum Submitted {
+    Pending(RequestId),
+    Done(Response),
+}
+
 fn submit(
     raft: &mut Node<impl Storage<Command>>,
     now: Duration,
     request: &Request,
-) -> Result<Option<RequestId>, Error> {
+) -> Result<Submitted, Error> {
     let (voters, learners) = (raft.members().voters.iter(), raft.members().learners.iter());
     let other_than = |node: NodeId| move |member: &NodeId| *member != node;
     let id = match *request {
@@ -148,10 +148,20 @@ fn submit(
         Request::ForceRemove(node) => {
             raft.force_members(now, voters.filter(other_than(node)), learners.filter(other_than(node)))
         }
-        Request::LocalStatus | Request::LocalCluster => return Ok(None),
-        Request::Bootstrap => return raft.bootstrap(now).map(|_| None),
+        Request::LocalStatus | Request::LocalCluster => {
+            return Ok(Submitted::Done(success_response(raft, request)));
+        }
+        Request::Bootstrap => return submit(raft, now, &Request::Found(vec![raft.id()])),
+        Request::Found(ref founders) => {
+            raft.bootstrap(now, founders.iter().copied())?;
+            return Ok(Submitted::Done(Response::Ok(None)));
+        }
+        Request::OpenSession => {
+            let words = raft.open_session()?.to_words().map(|word| word.to_string());
+            return Ok(Submitted::Done(Response::Ok(Some(words.join(" ")))));
+        }
     };
-    id.map(Some)
+    id.map(Submitted::Pending)
 }
 
 fn success_response<S>(raft: &Node<S>, request: &Request) -> Response {
@@ -162,7 +172,11 @@ fn success_response<S>(raft: &Node<S>, request: &Request) -> Response {
         }
         Request::LocalCluster => raft.cluster().map(|cluster| cluster.to_string()),
         Request::CommitIndex => Some(raft.status().commit_index.to_string()),
-        Request::Put(_) | Request::PutOnce(..) | Request::Bootstrap => None,
+        Request::Put(_)
+        | Request::PutOnce(..)
+        | Request::Bootstrap
+        | Request::Found(_)
+        | Request::OpenSession => None,
         Request::AddLearner(_) | Request::Promote(_) | Request::Remove(_) | Request::ForceRemove(_) => None,
     })
 }
@@ -206,7 +220,6 @@ fn serve_connection(stream: &TcpStream, inbox: &SyncSender<Input>) -> io::Result
     loop {
         match wire::read(stream)? {
             frame @ Frame::Raft(_) => drop(enqueue(frame, inbox)?),
-            Frame::Client(Request::Promote(node)) => wire::write(stream, &promote(node, inbox)?)?,
             frame @ (Frame::Client(_) | Frame::ClientOf(..)) => wire::write(stream, &ask(frame, inbox)?)?,
         }
     }
@@ -220,25 +233,6 @@ fn enqueue(frame: Frame, inbox: &SyncSender<Input>) -> io::Result<Receiver<Respo
 
 fn ask(frame: Frame, inbox: &SyncSender<Input>) -> io::Result<Response> {
     enqueue(frame, inbox)?.recv_timeout(wire::TIMEOUT).map_err(io::Error::other)
-}
-
-/// Repeats a promotion while the learner catches up. A client of commit 5fab25a7 cannot decode `CatchingUp`. Later ones
-/// send the same request, and need that response to extend their deadline. So it is sent as late as possible.
-fn promote(node: NodeId, inbox: &SyncSender<Input>) -> io::Result<Response> {
-    let (started_at, mut waited) = (Instant::now(), Duration::ZERO);
-    loop {
-        match ask(Frame::Client(Request::Promote(node)), inbox)? {
-            Response::CatchingUp if waited < PROMOTION_WAIT => thread::sleep(PROMOTION_RETRY_DELAY),
-            // The wait has used up time that the client needs for its retries.
-            Response::Retry { .. } if waited > PROMOTION_WAIT / 8 => return Ok(Response::CatchingUp),
-            response @ (Response::Ok(_)
-            | Response::Retry { .. }
-            | Response::Error(_)
-            | Response::OutcomeUnknown(_)
-            | Response::CatchingUp) => return Ok(response),
-        }
-        waited = started_at.elapsed();
-    }
 }
 
 /// Spawns a thread that sends messages to the peer at `address`, reconnecting after an error.

@@ -1,6 +1,7 @@
 //! The protocol: each frame is a 4-byte length and a postcard value. It has no authentication and no encryption.
 //!
-//! Nodes and clients of the last release must understand every frame, so no variant or field can be added or moved.
+//! Nodes and clients of the last release must understand every frame between nodes, and every response, so no variant or
+//! field can be added to those or moved. A node closes the connection after a request that it does not know.
 
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -40,14 +41,19 @@ pub(crate) enum Request {
     Promote(NodeId),
     Remove(NodeId),
     ForceRemove(NodeId),
-    /// The commit index, which a session starts from.
+    /// The commit index, after a linearizable read.
     CommitIndex,
     PutOnce(Session, Put),
     /// The status of the node that receives this, or no value if it is empty.
     LocalStatus,
+    /// Like `Found`, with the node that receives this as the only founder.
     Bootstrap,
     /// The cluster ID of the node that receives this.
     LocalCluster,
+    /// Bootstraps the node that receives this with these founders.
+    Found(Vec<NodeId>),
+    /// The three numbers of a new session, from any node.
+    OpenSession,
 }
 
 #[derive(Debug, Deserialize, Serialize)]

@@ -2,7 +2,6 @@
 
 use alloc::format;
 use alloc::string::String;
-use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 use core::time::Duration;
 
@@ -19,10 +18,8 @@ const DEFAULT_LOG_BYTES: u64 = 128 * MIB;
 #[must_use]
 pub struct Builder {
     pub(super) id: NodeId,
-    /// The initial voters from [`Builder::new`].
-    pub(super) voters: Option<Vec<NodeId>>,
-    /// The random number from [`Builder::member`]. Without it, the node has no identity.
-    pub(super) random: Option<u64>,
+    /// The random number of this start.
+    pub(super) run_id: u64,
     pub(super) cluster: Option<ClusterId>,
     pub(super) heartbeat_interval: Duration,
     pub(super) election_timeout: RangeInclusive<Duration>,
@@ -42,43 +39,17 @@ pub struct Builder {
 }
 
 impl Builder {
-    /// A node that is protected against other clusters and lost storage. Use it for every start of every node.
+    /// The default settings of the node `id`.
     ///
-    /// With an empty storage, the node waits until a leader adds it as a learner, or until you call
-    /// [`Raft::bootstrap`](crate::service::Raft::bootstrap). The storage must keep
-    /// [`Update::metadata`](crate::service::Update::metadata). It may have been written under [`Builder::new`] or
-    /// [`Builder::joining`], but members do not talk to nodes that were started in those ways.
+    /// With an empty storage, the node waits until a leader adds it as a learner, or until it
+    /// [founds a cluster](crate::service::Raft::bootstrap).
     ///
     /// `random` must be **a new random number at each start**. With `std`, use
     /// `RandomState::new().hash_one(0)`.
     pub fn member(id: NodeId, random: u64) -> Self {
         Self {
-            random: Some(random),
-            seed: random,
-            max_message_bytes: MIB,
-            max_uncommitted_bytes: 16 * MIB,
-            max_log_bytes: DEFAULT_LOG_BYTES,
-            ..Self::joining(id)
-        }
-    }
-
-    /// A node of a new cluster, without the protection and the default byte limits of [`Builder::member`]: whenever
-    /// its storage is empty, it acts as a founder. Give all nodes the same `voters`, including `id`. They are stored at
-    /// the first start and ignored afterwards.
-    pub fn new(id: NodeId, voters: impl IntoIterator<Item = NodeId>) -> Self {
-        Self { voters: Some(voters.into_iter().collect()), ..Self::joining(id) }
-    }
-
-    /// A node for a cluster that was started with [`Builder::new`]. The leader must add it.
-    ///
-    /// **Never give it an ID that the cluster has used before**, even if that node was removed. While it catches up, it
-    /// could vote in the old node's place, and acknowledged commands would be lost. Only a [`Builder::member`] can take
-    /// an old ID.
-    pub fn joining(id: NodeId) -> Self {
-        Self {
             id,
-            voters: None,
-            random: None,
+            run_id: random,
             cluster: None,
             heartbeat_interval: Duration::from_millis(100),
             election_timeout: Duration::from_secs(1)..=Duration::from_secs(2),
@@ -87,22 +58,21 @@ impl Builder {
             entries_per_message: 64,
             entries_in_flight: 4096,
             max_bytes_in_flight: 4 * MIB,
-            max_message_bytes: u64::MAX,
-            max_uncommitted_bytes: u64::MAX,
-            max_log_bytes: u64::MAX,
+            max_message_bytes: MIB,
+            max_uncommitted_bytes: 16 * MIB,
+            max_log_bytes: DEFAULT_LOG_BYTES,
             max_retained_bytes: None,
             snapshot_every: 10_000,
             snapshot_chunk_bytes: 1 << 20,
-            seed: 0,
+            seed: random,
             rules: ServiceRules::CORRECT,
         }
     }
 
-    /// The cluster that a [member](Builder::member) belongs to. It then refuses another cluster's storage at the
-    /// start, joins no other cluster, is never stopped by one, and cannot be bootstrapped.
+    /// The cluster that this node belongs to. It then refuses another cluster's storage at the start, joins no other cluster, is
+    /// never stopped by one, and founds none.
     ///
-    /// A storage whose cluster has no ID, because it was started with [`Builder::new`], gets this one; give all of
-    /// its nodes the same.
+    /// A storage whose cluster predates IDs gets this one; give all of its nodes the same.
     pub fn cluster(self, cluster: ClusterId) -> Self {
         Self { cluster: Some(cluster), ..self }
     }
@@ -140,7 +110,7 @@ impl Builder {
         Self { entries_in_flight: max_entries, ..self }
     }
 
-    /// The size of unacknowledged entries from which a follower is sent no more. Heartbeats and reads wait behind
+    /// The size of unacknowledged entries or snapshot chunks from which a follower is sent no more. Heartbeats and reads wait behind
     /// that much on a slow link, and a fast link carries at most that much per round trip. The default is 4 MiB.
     pub fn max_bytes_in_flight(self, max_bytes: u64) -> Self {
         Self { max_bytes_in_flight: max_bytes, ..self }
@@ -149,19 +119,19 @@ impl Builder {
     /// The max size of the entries or the snapshot data in one message, by
     /// [`command_bytes`](crate::service::StateMachine::command_bytes) plus 16 per entry. A larger command is refused.
     /// Allow 1 KiB more for the rest of the message, and 100 bytes for each ID that the cluster has ever had.
-    /// A member's default is 1 MiB.
+    /// The default is 1 MiB.
     pub fn max_message_bytes(self, max_bytes: u64) -> Self {
         Self { max_message_bytes: max_bytes, ..self }
     }
 
     /// The size of uncommitted entries from which a leader refuses proposals as
-    /// [overloaded](crate::service::Error::Overloaded). A member's default is 16 MiB.
+    /// [overloaded](crate::service::Error::Overloaded). The default is 16 MiB.
     pub fn max_uncommitted_bytes(self, max_bytes: u64) -> Self {
         Self { max_uncommitted_bytes: max_bytes, ..self }
     }
 
     /// The size of the log from which a leader refuses proposals as [overloaded](crate::service::Error::Overloaded),
-    /// and a follower waits for its snapshot. A snapshot starts at half this size. A member's default is 128 MiB.
+    /// and a follower waits for its snapshot. A snapshot starts at half this size. The default is 128 MiB.
     pub fn max_log_bytes(self, max_bytes: u64) -> Self {
         Self { max_log_bytes: max_bytes, ..self }
     }
@@ -203,16 +173,8 @@ impl Builder {
     }
 
     pub(super) fn validate(&self) -> Result<(), String> {
-        let (id, heartbeat, (min, max)) =
-            (self.id, self.heartbeat_interval, self.election_timeout.clone().into_inner());
-        if self.voters.as_ref().is_some_and(|voters| !voters.contains(&id)) {
-            return Err(format!(
-                "{id}, which is {id:?}, is not among the voters; add it, or use `Builder::joining`"
-            ));
-        }
-        if self.cluster.is_some() && self.random.is_none() {
-            return Err("cluster is set, but only a node from `Builder::member` has one".into());
-        }
+        let heartbeat = self.heartbeat_interval;
+        let (min, max) = self.election_timeout.clone().into_inner();
         // Without a range to randomize over, split votes could repeat indefinitely (§5.2).
         if min >= max || max > MAX_TIMEOUT {
             return Err(format!(

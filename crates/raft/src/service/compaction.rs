@@ -157,6 +157,9 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     }
 
     fn start_snapshot(&mut self) {
+        if self.is_founding() {
+            return;
+        }
         if !self.driver.snapshots.has_files() {
             return self.node.snapshot_applied_entries(&mut self.driver);
         }

@@ -83,8 +83,6 @@ pub(super) struct Driver<M: StateMachine, S> {
     entries_per_message: usize,
     max_message_bytes: u64,
     max_bytes_in_flight: u64,
-    /// Services that predate events may treat any unknown output as an error.
-    reports_events: bool,
     pub(super) persistence: Persistence<S>,
     pub(super) state_machine: M,
     pub(super) timers: Timers,
@@ -124,7 +122,6 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
             entries_per_message: settings.entries_per_message,
             max_message_bytes: settings.max_message_bytes,
             max_bytes_in_flight: settings.max_bytes_in_flight,
-            reports_events: settings.random.is_some(),
             persistence,
             state_machine,
             timers,
@@ -161,9 +158,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
     }
 
     pub(super) fn report(&mut self, event: Event) {
-        if self.reports_events {
-            self.outputs.push_back(Output::Event(event));
-        }
+        self.outputs.push_back(Output::Event(event));
     }
 
     /// Returns an error if the node has stopped. Call it only between steps.
@@ -272,11 +267,10 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
             return;
         }
         let Timers { now, heartbeat_interval, .. } = self.timers;
-        let stamp = self.persistence.identity.as_mut().map(|identity| {
-            let is_append = matches!(message.body, Body::AppendEntries { .. });
-            let note = is_append.then(|| identity.gossip(to, now, heartbeat_interval)).flatten();
-            identity.stamp(to, note)
-        });
+        let identity = self.persistence.identity.as_mut().expect("an empty node takes no part in Raft");
+        let is_append = matches!(message.body, Body::AppendEntries { .. });
+        let note = is_append.then(|| identity.gossip(to, now, heartbeat_interval)).flatten();
+        let stamp = identity.stamp(to, note);
         match self.snapshots.chunk_for(&message.body) {
             Ok(chunk) => {
                 self.outputs.push_back(Output::Send(Envelope::new((self.id, to), message, stamp, chunk)))

@@ -22,8 +22,8 @@ pub struct Envelope<C> {
     pub(super) chunk: Option<Box<SnapshotChunk>>,
 }
 
-/// An owned version of [`Body`], which can carry a stamp. The stamp is a variant and not a field of the
-/// envelope, so that messages without one keep their serialized form.
+/// An owned version of [`Body`], which can carry a stamp. Every message has one, but the serialized form
+/// requires it to be the last variant and not a field of the envelope.
 type Content<C> = OwnedBody<C, Box<(Stamp, OwnedBody<C, NoStamp>)>>;
 
 /// Has no values, so that stamps cannot be nested.
@@ -101,13 +101,10 @@ impl<C: Clone> Envelope<C> {
     pub(super) fn new(
         (from, to): (NodeId, NodeId),
         message: Message<'_, Payload<C>>,
-        stamp: Option<Stamp>,
+        stamp: Stamp,
         chunk: Option<Box<SnapshotChunk>>,
     ) -> Self {
-        let content = match stamp {
-            Some(stamp) => OwnedBody::Stamped(Box::new((stamp, message.body.into()))),
-            None => message.body.into(),
-        };
+        let content = OwnedBody::Stamped(Box::new((stamp, message.body.into())));
         Self { from, to, term: message.term, content, chunk }
     }
 
@@ -127,22 +124,11 @@ impl<C: Clone> Envelope<C> {
         else {
             return false;
         };
-        let (prev_log_index, entries, leader_commit) = match &mut self.content {
-            OwnedBody::AppendEntries { prev_log_index, entries, leader_commit, .. } => {
-                (*prev_log_index, entries, leader_commit)
-            }
-            OwnedBody::Stamped(stamped) => {
-                let OwnedBody::AppendEntries { prev_log_index, entries, leader_commit, .. } = &mut stamped.1
-                else {
-                    return false;
-                };
-                (*prev_log_index, entries, leader_commit)
-            }
-            OwnedBody::RequestVote { .. }
-            | OwnedBody::RequestVoteReply { .. }
-            | OwnedBody::AppendEntriesReply(_)
-            | OwnedBody::InstallSnapshot(_)
-            | OwnedBody::Extension(_) => return false,
+        let OwnedBody::Stamped(stamped) = &mut self.content else { return false };
+        let OwnedBody::AppendEntries { prev_log_index, ref mut entries, ref mut leader_commit, .. } =
+            stamped.1
+        else {
+            return false;
         };
         // Within a term, a leader's log only grows, so both messages are parts of the same log.
         let is_merged = self.term == next.term
@@ -184,7 +170,6 @@ impl<C> Envelope<C> {
 
     /// Turns an AppendEntries into a heartbeat. Returns false if the message had no entries.
     pub(super) fn remove_entries(&mut self) -> bool {
-        // Only members write snapshots in the background, and their messages are stamped.
         if let OwnedBody::Stamped(stamped) = &mut self.content
             && let OwnedBody::AppendEntries { entries, .. } = &mut stamped.1
         {

@@ -28,7 +28,8 @@ pub enum Error {
         /// The leader or the target of its transfer, if known. It may be down; then try any node after a delay.
         hint: Option<NodeId>,
     },
-    /// A membership change or a transfer is in progress, or the leader has not yet committed an entry. Retry later.
+    /// A membership change or a transfer is in progress, the leader has not yet committed an entry, or not all founders have
+    /// joined. Retry later.
     Busy,
     /// This learner must catch up before it can vote. Retry later.
     LearnerBehind(NodeId),
@@ -100,7 +101,7 @@ impl fmt::Display for Error {
             Self::ClockWentBack { by } => write!(f, "the time went back by {by:?}; use a monotonic clock"),
             &Self::NotLeader { hint } => Refused::NotLeader { hint }.fmt(f),
             Self::Busy => {
-                f.write_str("an election, membership change or transfer is not complete; retry later")
+                f.write_str("an election, a membership change, a transfer or the founding is not complete; retry later")
             }
             Self::LearnerBehind(node) => {
                 write!(f, "learner {node} must catch up before it can vote; retry later")

@@ -1,29 +1,27 @@
-//! How an empty member gets a cluster: it is bootstrapped, or a leader admits it.
+//! How a leader admits an empty node.
 //!
 //! An empty node cannot tell whether it is new or has lost its state, so it ignores Raft's messages and asks their
 //! sender. A leader first has a quorum confirm its leadership, and then answers from its configuration:
 //! a learner is admitted, and a voter must stop. Any other node's configuration may be outdated, and stops no node.
 
 use alloc::boxed::Box;
-use alloc::format;
 use alloc::vec::Vec;
 use core::iter;
-use core::time::Duration;
 
 use crate::features::Time;
 use crate::members::{Members, NodeSet};
 use crate::service::Raft;
-use crate::service::driver::{JoinRequest, mix};
+use crate::service::driver::JoinRequest;
 use crate::service::error::Error;
 use crate::service::identity::Identity;
-use crate::service::identity::cluster_id::{ClusterId, ClusterName};
+use crate::service::identity::cluster_id::ClusterId;
 use crate::service::identity::metadata::{Metadata, StateSummary};
 use crate::service::identity::stamp::{JoinReply, Note, Stamp};
 use crate::service::identity::version::StorageVersion;
 use crate::service::output::Event;
 use crate::service::state_machine::StateMachine;
 use crate::service::storage::{Saved, SavedSnapshot, Storage, Update};
-use crate::types::{NodeId, Role, Stored};
+use crate::types::{NodeId, Role};
 
 /// For how many max election timeouts an empty node that others have as a voter waits for a leader before it warns.
 const LEADER_WAIT_TIMEOUTS: Time = 2;
@@ -41,53 +39,14 @@ pub(super) struct Joining {
 }
 
 impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
-    /// Founds a new cluster with this empty [member](crate::service::Builder::member) as its only voter and its
-    /// leader. Add the other nodes with [`change_members`](Self::change_members).
-    ///
-    /// Call it once, on one node, **when an operator asks for it**, and never because the storage is empty: a
-    /// node that has lost its storage would found a second cluster.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Invalid`] if the node has a cluster, is configured for one, or has been contacted by one.
-    pub fn bootstrap(&mut self, now: Duration) -> Result<ClusterId, Error> {
-        self.step(now, |raft| {
-            let (id, contacts) = (raft.id(), raft.joining.contacts);
-            let Some(random) = raft.settings.random.filter(|_| raft.is_empty()) else {
-                return Err(Error::Invalid(format!(
-                    "{id} already belongs to {}",
-                    ClusterName(raft.cluster())
-                )));
-            };
-            if let Some(cluster) = raft.cluster() {
-                return Err(Error::Invalid(format!(
-                    "{id} is configured for cluster {cluster}; add it to that, or start it without a cluster ID"
-                )));
-            }
-            if !contacts.is_empty() {
-                return Err(Error::Invalid(format!(
-                    "a cluster with {contacts} exists; add {id} to it instead"
-                )));
-            }
-            let (cluster, members) = (ClusterId(mix(random)), Members::of(&[id]));
-            raft.create_identity(Metadata { cluster: Some(cluster), ..Metadata::default() }, members);
-            let stored = Stored { hard_state: raft.node.hard_state(), ..Stored::default() };
-            raft.node = raft.settings.start_node(raft.node.features, members, stored, &mut raft.driver);
-            // An empty node has granted no lease that it would have to wait for.
-            raft.node.last_contact.leader_contact_time = None;
-            raft.node.election_timeout(&mut raft.driver);
-            Ok(cluster)
-        })?
-    }
-
     /// Stores the first state of an empty node.
-    fn create_identity(&mut self, mut metadata: Metadata, members: Members) {
-        // A storage from `Builder::joining` counts as empty even if it has a term.
+    pub(super) fn create_identity(&mut self, mut metadata: Metadata, members: Members) {
+        // A storage without metadata counts as empty even if it has a term.
         metadata.summary =
             StateSummary::of(&Saved::<()> { hard_state: self.node.hard_state(), ..Saved::default() });
         let snapshot = SavedSnapshot::new(self.id(), (0, 0), members, Vec::new());
         self.driver.report(Event::Joined(metadata.cluster));
-        let identity = Identity::new(metadata, self.run_id(), self.settings.rules);
+        let identity = Identity::new(metadata, self.settings.run_id, self.settings.rules);
         self.node.required_log.at_admission = identity.log_at_admission();
         self.driver.persistence.identity = Some(identity);
         self.driver.run_unless_stopped(|driver| {
@@ -97,13 +56,16 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     }
 
     pub(super) fn receive_while_empty(&mut self, from: NodeId, stamp: &Stamp) -> Result<(), Error> {
+        self.founding.observe(from, stamp, self.settings.run_id);
         match &stamp.note {
-            // Another empty node knows nothing.
-            Some(Note::JoinRequest { .. }) => {}
+            // The stamp of the reply tells a founder that this node is empty too.
+            Some(Note::JoinRequest { run_id }) => self.receive_join_request(from, *run_id, None),
+            // Another empty node knows nothing of the members.
+            _ if stamp.sender.is_none() => {}
             _ if self.cluster().is_some_and(|cluster| stamp.cluster != Some(cluster)) => {
                 return Err(Error::WrongCluster { from });
             }
-            Some(Note::JoinReply { run_id, reply }) if *run_id == self.run_id() => {
+            Some(Note::JoinReply { run_id, reply }) if *run_id == self.settings.run_id => {
                 self.receive_join_reply(from, stamp.cluster, reply);
             }
             // The reply to an earlier run may have been decided before that run lost its storage.
@@ -116,24 +78,26 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
                     self.joining.listed_as_voter.is_some() && !self.joining.is_confirmed_outsider;
                 self.ask_to_join(
                     if is_suspected { self.joining.contacts } else { sender }.iter(),
-                    (from, stamp.sender),
+                    stamp.sender.map(|version| (from, version)),
                 );
             }
         }
         Ok(())
     }
 
-    /// Asks `nodes` after a message from `sender`. A request names the version that this node has just seen of its recipient,
-    /// or else the initial one, so that a leader can tell how old it is.
-    fn ask_to_join(
+    /// A request names the version of its recipient that this node has just `seen`, or else the initial one, so that a leader can
+    /// tell how old it is.
+    pub(super) fn ask_to_join(
         &mut self,
         nodes: impl Iterator<Item = NodeId>,
-        (sender, version): (NodeId, Option<StorageVersion>),
+        seen: Option<(NodeId, StorageVersion)>,
     ) {
         let id = self.id();
         for node in nodes.filter(|node| *node != id) {
-            let recipient = Some(version.filter(|_| node == sender).unwrap_or_default());
-            let note = Some(Note::JoinRequest { run_id: self.run_id() });
+            let recipient = Some(
+                seen.filter(|(sender, _)| *sender == node).map(|(_, version)| version).unwrap_or_default(),
+            );
+            let note = Some(Note::JoinRequest { run_id: self.settings.run_id });
             self.send_stamp(node, Stamp { cluster: self.cluster(), sender: None, recipient, note });
         }
     }
@@ -160,7 +124,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
                 self.joining.contacts = known_contacts.union(members.all_nodes());
                 self.ask_to_join(
                     members.all_nodes().iter().filter(|node| !known_contacts.contains(*node)),
-                    (from, None),
+                    None,
                 );
                 // Without this node there may be no quorum, and so no leader that could confirm the loss.
                 if now - since >= wait && !self.joining.has_warned {
@@ -175,7 +139,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         }
     }
 
-    /// `seen` is the version of this node's storage that the empty node had seen. Earlier releases do not send it.
+    /// `seen` is the version of this node's storage that the empty node had seen.
     pub(super) fn receive_join_request(&mut self, from: NodeId, run_id: u64, seen: Option<StorageVersion>) {
         if self.node.role() != Role::Leader {
             let reply = JoinReply::NotLeader(Box::new(*self.members()));

@@ -43,8 +43,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     /// If the members are as requested already, the request is `Done` once a quorum has confirmed that this node leads.
     ///
     /// A leader that removes or demotes itself steps down, and the cluster has no leader for an election timeout. To avoid
-    /// that, [`transfer`](Self::transfer) first. An empty node may take the ID of a removed one only if it is a
-    /// [member](crate::service::Builder::member).
+    /// that, [`transfer`](Self::transfer) first. An empty node may take the ID of a removed one.
     ///
     /// # Errors
     ///

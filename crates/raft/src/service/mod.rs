@@ -31,6 +31,7 @@ mod compaction;
 mod driver;
 mod envelope;
 mod error;
+mod founding;
 mod identity;
 mod joining;
 mod log_sizes;
@@ -61,7 +62,8 @@ use crate::features::Time;
 use crate::message::{Body, Extension, Message};
 use crate::node::Node;
 use crate::service::compaction::BackgroundSnapshot;
-use crate::service::driver::Driver;
+use crate::service::driver::{Driver, mix};
+use crate::service::founding::Founding;
 use crate::service::identity::stamp::{Note, Stamp};
 use crate::service::joining::Joining;
 use crate::service::membership::PendingChange;
@@ -95,6 +97,7 @@ pub struct Raft<M: StateMachine, S> {
     driver: Driver<M, S>,
     settings: Builder,
     last_request_id: u64,
+    founding: Founding,
     joining: Joining,
     cluster_contact: ClusterContact,
     versions_unsaved_since: Option<Time>,
@@ -113,6 +116,7 @@ fn to_nanos(time: Duration) -> Result<Time, Error> {
 impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     fn new(settings: Builder, node: Node<Payload<M::Command>>, driver: Driver<M, S>) -> Self {
         Self {
+            founding: Founding::new(driver.timers.now, node.features.election_timeout_max),
             node,
             driver,
             settings,
@@ -139,7 +143,10 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
                 raft.node.heartbeat_timeout(&mut raft.driver);
                 raft.save_versions_when_idle();
             }
-            Role::Follower | Role::Candidate => raft.node.election_timeout(&mut raft.driver),
+            Role::Follower | Role::Candidate => {
+                raft.node.election_timeout(&mut raft.driver);
+                raft.ask_founders();
+            }
         })
     }
 
@@ -210,11 +217,14 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     ///
     /// # Errors
     ///
-    /// [`Error::NotLeader`], also during a leadership transfer; [`Error::Overloaded`]; or [`Error::Invalid`] if the
-    /// command does not fit in a message.
+    /// [`Error::NotLeader`], also during a leadership transfer; [`Error::Overloaded`]; [`Error::Busy`] until all
+    /// [founders](Self::bootstrap) have joined; or [`Error::Invalid`] if the command does not fit in a message.
     pub fn propose(&mut self, now: Duration, command: M::Command) -> Result<RequestId, Error> {
         self.submit_request(now, |raft, request| {
             raft.check_room_for(&command)?;
+            if raft.is_founding() {
+                return Err(Error::Busy);
+            }
             let index = raft.node.request(Payload::Command(command), &mut raft.driver)?;
             raft.driver.proposals.push_back((index, request));
             Ok(())
@@ -225,15 +235,44 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     ///
     /// # Errors
     ///
-    /// [`Error::NotLeader`], or [`Error::Overloaded`] if 32,768 reads are waiting.
+    /// [`Error::NotLeader`]; [`Error::Overloaded`] if 32,768 reads are waiting; or [`Error::Busy`] until all
+    /// [founders](Self::bootstrap) have joined.
     pub fn read(&mut self, now: Duration) -> Result<RequestId, Error> {
         self.submit_request(now, |raft, request| {
             // A new leader serves no read until it has committed an entry, which can take a whole snapshot transfer.
             if raft.node.reads.pending_reads.len() >= raft.settings.rules.max_pending_reads {
                 return Err(Error::Overloaded);
             }
+            if raft.is_founding() {
+                return Err(Error::Busy);
+            }
             Ok(raft.node.read(request.0, &mut raft.driver)?)
         })
+    }
+
+    /// Returns the first request of a new [`Session`]. Any node in contact with a leader can open one, without a log entry, and
+    /// the session is valid on all nodes.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NotLeader`] if this node knows no leader, or [`Error::Busy`] until it has committed an entry of that leader.
+    pub fn open_session(&mut self) -> Result<Session, Error> {
+        self.driver.check_running()?;
+        if self.leader().is_none() {
+            return Err(Error::NotLeader { hint: None });
+        }
+        // A session that starts at a stale commit index would count as expired.
+        let since = self.node.commit_index();
+        let term = self.node.current_term();
+        if self.node.log().term_at(since) != Some(term) || self.is_founding() {
+            return Err(Error::Busy);
+        }
+        // The run and the request would do. The rest keeps sessions apart even if the run's number was not random.
+        let request = self.next_request_id();
+        let parts =
+            [self.settings.run_id, self.id().0.into(), term, since, self.driver.timers.now, request.0];
+        let key = parts.into_iter().fold(0, |key, part| mix(key ^ part));
+        Ok(Session::from_words([key, since, 1]))
     }
 
     /// Transfers leadership to another voter. [`Output::Done`] or [`Output::Failed`] follows.
@@ -318,12 +357,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     fn send_stamp(&mut self, to: NodeId, stamp: Stamp) {
         let message =
             Message { term: self.node.current_term(), body: Body::Extension(Extension::StorageCheck) };
-        self.driver.outputs.push_back(Output::Send(Envelope::new(
-            (self.id(), to),
-            message,
-            Some(stamp),
-            None,
-        )));
+        self.driver.outputs.push_back(Output::Send(Envelope::new((self.id(), to), message, stamp, None)));
     }
 
     fn next_request_id(&mut self) -> RequestId {
@@ -356,6 +390,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
 
     /// Continues whatever has been waiting for this step.
     fn end_step(&mut self) -> Result<(), Error> {
+        self.advance_founding();
         self.advance_pending_change();
         self.answer_join_requests();
         // The rest of a partial snapshot will never come to a leader, or to a node that has caught up from the log.
@@ -366,9 +401,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
             .take_if(|partial| is_leader || partial.snapshot.last_index <= commit_index);
         self.driver.end_step(&self.node);
         self.advance_compaction();
-        if self.settings.random.is_some() {
-            self.report_changes();
-        }
+        self.report_changes();
         self.driver.is_in_step = false;
         self.driver.take_fatal_error()
     }
@@ -385,8 +418,8 @@ impl<M: StateMachine, S> Raft<M, S> {
         self.node.state().id
     }
 
-    /// The ID of this member's cluster. It is `None` until the node is bootstrapped, added or
-    /// [configured](Builder::cluster), and in a cluster from [`Builder::new`].
+    /// The ID of this node's cluster. It is `None` until the node has founded or joined one or is
+    /// [configured](Builder::cluster), and in a cluster that predates IDs.
     pub fn cluster(&self) -> Option<ClusterId> {
         self.driver
             .persistence
@@ -395,13 +428,9 @@ impl<M: StateMachine, S> Raft<M, S> {
             .map_or(self.settings.cluster, |identity| identity.metadata.cluster)
     }
 
-    /// Returns true for a member that has not been bootstrapped or admitted.
+    /// Returns true until this node founds a cluster or is admitted to one.
     fn is_empty(&self) -> bool {
-        self.settings.random.is_some() && self.driver.persistence.identity.is_none()
-    }
-
-    fn run_id(&self) -> u64 {
-        self.settings.random.unwrap_or_default()
+        self.driver.persistence.identity.is_none()
     }
 
     /// The leader that this node knows of, which may be itself. Another one may have been elected since.

@@ -3,7 +3,7 @@
 use alloc::boxed::Box;
 use core::fmt;
 
-use crate::members::Members;
+use crate::members::{Members, NodeSet};
 use crate::service::envelope::Envelope;
 use crate::service::error::Error;
 use crate::service::identity::cluster_id::{ClusterId, ClusterName};
@@ -50,7 +50,7 @@ pub enum Output<C, R> {
     },
     /// Work for another thread. It occurs only with [snapshot files](crate::service::Storage::snapshot_files).
     Task(Task),
-    /// Something for the log. Only a [member](crate::service::Builder::member) reports events.
+    /// Something for the log.
     Event(Event),
 }
 
@@ -83,6 +83,11 @@ pub enum Event {
     /// This node is empty and no leader answers it, but this peer has it as a voter. Either this node has lost its
     /// state, or the peer's configuration is outdated. The node keeps waiting.
     ListedAsVoter(NodeId),
+    /// This node is to [found a cluster](crate::service::Raft::bootstrap), but these founders have not answered, or the first
+    /// of them has not founded it. The node keeps waiting.
+    AwaitsFounders(NodeSet),
+    /// This node founds no cluster, because it has heard of one or is configured for one. It waits to be admitted.
+    ClusterExists,
 }
 
 impl fmt::Display for Event {
@@ -102,6 +107,13 @@ impl fmt::Display for Event {
             Self::SnapshotRejected(leader) => write!(f, "a snapshot from {leader} had the wrong checksum"),
             Self::SnapshotTaskLost => {
                 f.write_str("a snapshot task panicked or was dropped; starting another")
+            }
+            Self::AwaitsFounders(founders) => write!(
+                f,
+                "cannot found a cluster without {founders}; every founder must run, and call `bootstrap` with the same founders"
+            ),
+            Self::ClusterExists => {
+                f.write_str("a cluster exists, so this node founds none; waiting to be admitted")
             }
             Self::ListedAsVoter(peer) => write!(
                 f,

@@ -1,4 +1,4 @@
-//! Writes updates to the storage, and adds a member's metadata to them.
+//! Writes updates to the storage, and adds the node's metadata to them.
 
 use crate::service::error::Error;
 use crate::service::identity::Identity;
@@ -7,7 +7,7 @@ use crate::service::storage::{Saved, Storage, Update};
 
 pub(super) struct Persistence<S> {
     pub(super) storage: S,
-    /// `None` while a member's storage is empty, and for a node that was not started as a member.
+    /// `None` while the storage is empty.
     pub(super) identity: Option<Identity>,
     /// The writes since the last sync, or since a later one that was counted.
     unsynced_write_count: u64,
@@ -75,7 +75,7 @@ impl<S> Persistence<S> {
     }
 
     /// Loads the state after the first metadata was written, and checks that the storage has kept it. A storage
-    /// that was written for `Builder::new` compiles without doing so.
+    /// compiles without doing so.
     pub(super) fn reload<C>(&mut self) -> Result<Saved<C>, Error>
     where
         S: Storage<C>,

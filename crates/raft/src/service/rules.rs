@@ -39,6 +39,8 @@ pub struct ServiceRules {
     pub write_buffer_bytes: usize,
     /// A limit besides that in bytes, for chunks that stand for larger ones.
     pub max_chunks_in_flight: u32,
+    /// Whether `bootstrap` makes an empty node a cluster of one at once, without asking or listening.
+    pub founds_at_once: bool,
     /// Whether a lease is enough to answer an empty node's request to join.
     pub admits_under_lease: bool,
     /// Whether a leader confirms its leadership before it completes a change that appends nothing.
@@ -69,6 +71,7 @@ impl ServiceRules {
         has_too_many_files: |count, max_count| count > max_count,
         write_buffer_bytes: BUFFER_BYTES,
         max_chunks_in_flight: u32::MAX,
+        founds_at_once: false,
         // An admission outlasts the lease, and a wrong one loses acknowledged writes.
         admits_under_lease: false,
         confirms_unchanged_members: true,

@@ -32,17 +32,13 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     /// Returns true if the node should handle the Raft message in `envelope`.
     #[inline]
     pub(super) fn screen(&mut self, envelope: &Envelope<M::Command>) -> Result<bool, Error> {
-        match (envelope.stamp(), self.settings.random) {
-            // A joining node starts as a learner, so no candidate asks for its vote. If an empty node gets a vote
-            // request, it has therefore lost its storage. It may have voted before, and must not vote again.
-            (None, None) => Ok(envelope.message().body.candidate_log().is_none()
-                || self.node.log().last_index() > 0
-                || !self.members().voters.is_empty()),
-            (Some(stamp), Some(_)) if self.is_empty() => {
+        match envelope.stamp() {
+            Some(stamp) if self.is_empty() => {
                 self.receive_while_empty(envelope.from(), stamp).map(|()| false)
             }
-            (Some(stamp), Some(_)) => self.screen_stamped(envelope, stamp),
-            (None, Some(_)) | (Some(_), None) => Err(Error::WrongCluster { from: envelope.from() }),
+            Some(stamp) => self.screen_stamped(envelope, stamp),
+            // Only a node without an identity sends no stamp.
+            None => Err(Error::WrongCluster { from: envelope.from() }),
         }
     }
 

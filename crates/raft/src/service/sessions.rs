@@ -8,7 +8,6 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::fmt;
 
-use crate::service::driver::mix;
 use crate::service::error::BoxError;
 use crate::service::state_machine::StateMachine;
 use crate::service::stream::{FrozenState, SnapshotReader};
@@ -34,37 +33,29 @@ pub trait SessionStateMachine: StateMachine<Output: Clone> {
     fn decode_output(bytes: &[u8]) -> Result<Self::Output, BoxError>;
 }
 
-/// Identifies one request of one client. A retry has the same value.
+/// Identifies one request of one client. [`Raft::open_session`](crate::service::Raft::open_session) returns the first. A retry
+/// has the same value, and each new command needs the [`next`](Self::next) one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Session {
     /// The key in the table of sessions.
     client: u64,
+    /// The commit index when the session was opened. It distinguishes a new session from an expired one.
     since: Index,
     serial: u64,
 }
 
 impl Session {
-    /// The first request of a session. `since` is a recent commit index of the cluster, from
-    /// [`Status`](crate::service::Status). It distinguishes a new session from an expired one, without a log entry to
-    /// open the session.
-    ///
-    /// `client` and `since` together identify the session. A client may keep its ID, such as that of its host, if each
-    /// of its sessions has a higher `since` than the last. If it cannot ensure that, it must draw a random ID.
+    /// The session as numbers, to send or store it without `serde`.
     #[must_use]
-    pub fn new(client: u64, since: Index) -> Self {
-        // `mix` is a bijection, so one client's sessions never share a key. Those of two clients are as unlikely to
-        // as random IDs. The second round keeps that true for IDs that come from the same well-known function.
-        Self::with_unique_id(client ^ mix(mix(since)), since)
+    pub fn to_words(self) -> [u64; 3] {
+        [self.client, self.since, self.serial]
     }
 
-    /// Like [`new`](Self::new), but `client` alone identifies the session, and **must never be used for another**.
-    ///
-    /// This is the value that `new` returns in commit 6945cbf0. Use it to rebuild a session from its numbers if code
-    /// of that release may have built the same session.
+    /// Reverses [`to_words`](Self::to_words).
     #[must_use]
-    pub fn with_unique_id(client: u64, since: Index) -> Self {
-        Self { client, since, serial: 1 }
+    pub fn from_words([client, since, serial]: [u64; 3]) -> Self {
+        Self { client, since, serial }
     }
 
     /// The session's request with this number. Numbers must increase, and only the latest request may be retried.
@@ -102,11 +93,11 @@ impl<C> SessionCommand<C> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum SessionError {
-    /// The session may have been dropped to make room for others. Start a new one.
+    /// The session may have been dropped to make room for others. Open a new one.
     Expired,
     /// The session has sent a later request.
     Superseded,
-    /// The session's `since` is not the index of an earlier entry.
+    /// The session was opened after the end of this log, so in another cluster or before a forced recovery.
     FromTheFuture,
 }
 
@@ -114,12 +105,10 @@ impl fmt::Display for SessionError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Expired => {
-                "the session has expired, and an earlier attempt may have taken effect; start a new one"
+                "the session has expired, and an earlier attempt may have taken effect; open a new one"
             }
             Self::Superseded => "the session has already sent a later request",
-            Self::FromTheFuture => {
-                "the session starts after the end of the log; start one at the commit index"
-            }
+            Self::FromTheFuture => "the session starts after the end of the log; open a new one",
         })
     }
 }

@@ -2,7 +2,6 @@
 
 use alloc::boxed::Box;
 use alloc::format;
-use alloc::vec::Vec;
 use core::time::Duration;
 
 use crate::features::Features;
@@ -13,13 +12,13 @@ use crate::service::builder::Builder;
 use crate::service::driver::{Driver, Timers, mix};
 use crate::service::error::Error;
 use crate::service::identity::Identity;
-use crate::service::identity::cluster_id::{ClusterId, ClusterName};
+use crate::service::identity::cluster_id::ClusterId;
 use crate::service::identity::metadata::{Metadata, StateSummary};
 use crate::service::persistence::Persistence;
 use crate::service::snapshot_files::SnapshotFile;
 use crate::service::snapshots::{NO_FILES, SnapshotStore, StoredSnapshot};
 use crate::service::state_machine::StateMachine;
-use crate::service::storage::{LogEntry, Payload, Saved, SavedSnapshot, Storage, Update};
+use crate::service::storage::{LogEntry, Payload, Saved, Storage, Update};
 use crate::service::stream::SnapshotReader;
 use crate::service::{Raft, to_nanos};
 use crate::types::{Config, HardState, Stored};
@@ -52,8 +51,7 @@ impl Builder {
         let entries = entries.into_iter().filter(|(index, _)| *index > snapshot_id.last_index);
         let stored =
             Stored { hard_state, snapshot: snapshot_id, entries: entries.map(|(_, entry)| entry).collect() };
-        // Only a member has the metadata that says which file holds its snapshot.
-        let files = self.random.and_then(|_| persistence.storage.snapshot_files());
+        let files = persistence.storage.snapshot_files();
         let chunk_bytes = self.max_message_bytes.min(self.snapshot_chunk_bytes as u64) as usize;
         let snapshots = SnapshotStore::new(chunk_bytes, files, snapshot, self.rules);
         let seed = self.seed ^ u64::from(self.id.0) << SEED_ID_SHIFT;
@@ -69,7 +67,7 @@ impl Builder {
         Ok(Raft::new(self, node, driver))
     }
 
-    /// Makes a member's storage that of a new cluster, with this node as its only voter, and returns the new ID.
+    /// Makes a node's storage that of a new cluster, with this node as its only voter, and returns the new ID.
     /// Then start the node, and add the others with empty storages. Give all of them that [ID](Builder::cluster).
     /// The call drops `storage`, so open it again, or pass a [`MemoryStorage`](crate::service::MemoryStorage) as `&mut`.
     ///
@@ -80,14 +78,11 @@ impl Builder {
     ///
     /// # Errors
     ///
-    /// If this is not a [member](Builder::member), or the storage is empty, cannot be loaded, fails, or is not
-    /// that of the [configured](Builder::cluster) cluster.
+    /// If the storage is empty, cannot be loaded, fails, or is not that of the [configured](Builder::cluster) cluster.
     pub fn force_new_cluster<C>(self, mut storage: impl Storage<C>) -> Result<ClusterId, Error> {
-        let invalid = |reason: &str| Error::Invalid(reason.into());
-        let random = self.random.ok_or_else(|| invalid("force_new_cluster needs `Builder::member`"))?;
         let (saved, metadata) = self.read(&mut storage)?;
         if !has_state(&saved) {
-            return Err(invalid("the storage is empty; choose a node that has a log"));
+            return Err(Error::Invalid("the storage is empty; choose a node that has a log".into()));
         }
         metadata.as_ref().map_or(Ok(()), |metadata| self.check_cluster(metadata))?;
         let (summary, snapshot_file) =
@@ -96,9 +91,10 @@ impl Builder {
         let term = saved.hard_state.current_term + 1;
         drop(saved);
         // The new ID keeps the old cluster's nodes out, if any of them return.
-        let cluster = ClusterId(mix(random));
+        let cluster = ClusterId(mix(self.run_id));
         let metadata = Metadata { cluster: Some(cluster), summary, snapshot_file, ..Metadata::default() };
-        let mut persistence = Persistence::new(storage, Some(Identity::new(metadata, random, self.rules)));
+        let mut persistence =
+            Persistence::new(storage, Some(Identity::new(metadata, self.run_id, self.rules)));
         let entries = [LogEntry { term, command: Some(Payload::Members(Box::new(Members::of(&[self.id])))) }];
         let update = Update::new().with_hard_state(HardState { current_term: term, voted_for: None });
         persistence.write(update.with_entries(summary.last_index() + 1, &entries), None)?;
@@ -133,12 +129,17 @@ impl Builder {
             id: self.id,
             voters: members.voters.iter().collect(),
             entries_per_append: self.entries_per_message,
-            // With files, the service schedules snapshots itself, because the node would block for them.
-            snapshot_every: if driver.snapshots.has_files() { u64::MAX } else { self.snapshot_every },
+            // The service schedules snapshots itself.
+            snapshot_every: u64::MAX,
         };
         // After a restart, a node honours the lease that it may have granted, even if it uses no leases itself.
         let (is_restart, now) = (stored.hard_state.current_term > 0, driver.timers.now);
+        let snapshot = stored.snapshot;
         let mut node = Node::start_with(features, now, config, Rules::PAPER, stored, driver);
+        // `Config` has no learners, but a cluster's first configuration may.
+        if snapshot.last_index == 0 && !members.learners.is_empty() {
+            node.init_members(members, &snapshot, driver);
+        }
         node.last_contact.leader_contact_time = is_restart.then_some(now);
         node.set_feature_rules(self.rules.feature_rules());
         if let Some(identity) = &driver.persistence.identity {
@@ -156,29 +157,24 @@ impl Builder {
         Ok((saved, metadata))
     }
 
-    /// Loads the stored state, makes it durable, and gives a member that has any state its identity.
+    /// Loads the stored state, makes it durable, and gives a node that has any state its identity.
     fn load<C>(&self, persistence: &mut Persistence<impl Storage<C>>) -> Result<Saved<C>, Error> {
-        let (mut saved, metadata) = self.read(&mut persistence.storage)?;
+        let (saved, metadata) = self.read(&mut persistence.storage)?;
         metadata.as_ref().map_or(Ok(()), |metadata| self.check_owner(metadata))?;
-        // Persist the initial voters as a snapshot at index 0, so that later starts ignore the voters passed to the
-        // builder. A member writes nothing until it has a cluster.
-        if saved.snapshot.is_none() && self.random.is_none() {
-            let members = Members::of(self.voters.as_deref().unwrap_or_default());
-            let snapshot = saved.snapshot.insert(SavedSnapshot::new(self.id, (0, 0), members, Vec::new()));
-            persistence.storage.write(Update::new().with_snapshot(snapshot)).map_err(Error::Storage)?;
-        }
         // A killed process's writes may be readable from the page cache without being durable.
         persistence.storage.sync().map_err(Error::Storage)?;
-        let Some(random) = self.random.filter(|_| has_state(&saved)) else { return Ok(saved) };
+        if !has_state(&saved) {
+            return Ok(saved);
+        }
         let is_up_to_date =
             metadata.as_ref().is_some_and(|metadata| metadata.cluster.is_some() || self.cluster.is_none());
         let (metadata, summary) = (metadata.unwrap_or_default(), StateSummary::of(&saved));
         let metadata = Metadata { cluster: metadata.cluster.or(self.cluster), summary, ..metadata };
-        persistence.identity = Some(Identity::new(metadata, random, self.rules));
+        persistence.identity = Some(Identity::new(metadata, self.run_id, self.rules));
         if is_up_to_date {
             return Ok(saved);
         }
-        // The storage is from `Builder::new` or `Builder::joining`, or its cluster has just been given an ID.
+        // The storage predates metadata, or its cluster has just been given an ID.
         drop(saved);
         persistence.write(Update::new(), None)?;
         persistence.sync()?;
@@ -187,12 +183,6 @@ impl Builder {
 
     /// Returns an error if this node must not start from a storage with this metadata.
     fn check_owner(&self, metadata: &Metadata) -> Result<(), Error> {
-        if self.random.is_none() {
-            let owner = ClusterName(metadata.cluster);
-            return Err(Error::Invalid(format!(
-                "the storage is that of a member of {owner}; use `Builder::member`"
-            )));
-        }
         self.check_cluster(metadata)?;
         // The peer that knew may be down now, so the earlier verdict stands.
         metadata.outdated_by.map_or(Ok(()), |reported_by| Err(Error::OutdatedStorage { reported_by }))

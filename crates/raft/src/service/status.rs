@@ -18,7 +18,7 @@ pub struct Status {
     pub id: NodeId,
     /// Its cluster, if that has an ID.
     pub cluster: Option<ClusterId>,
-    /// Whether this is an empty member, which waits to be bootstrapped or added.
+    /// Whether this node is empty, and waits to found a cluster or to be added to one.
     pub is_empty: bool,
     /// Its role. A learner is a follower.
     pub role: Role,

@@ -29,7 +29,7 @@ pub type LogEntry<C> = Entry<Payload<C>>;
 /// Durable storage for one node. Any error stops the node.
 pub trait Storage<C> {
     /// Returns everything that was written, or [`Saved::default`] at the first start. It can be called again after
-    /// writes, even on a running node: a member reads its first metadata back.
+    /// writes, even on a running node: a node reads its first metadata back.
     ///
     /// # Errors
     ///
@@ -51,7 +51,7 @@ pub trait Storage<C> {
     /// If that cannot be guaranteed.
     fn sync(&mut self) -> Result<(), BoxError>;
 
-    /// A handle to the files that hold this node's snapshots. With one, a [member](crate::service::Builder::member)
+    /// A handle to the files that hold this node's snapshots. With one, a node
     /// writes snapshots in a background [`Task`](crate::service::Task) and never holds one in memory. Without one,
     /// which is the default, a snapshot is built in memory and stored through [`write`](Self::write).
     fn snapshot_files(&self) -> Option<Box<dyn SnapshotFiles>> {
@@ -118,8 +118,8 @@ impl<'a, C> Update<'a, C> {
         Self { metadata: Some(metadata), ..self }
     }
 
-    /// Bytes that replace the stored ones, for [`Saved::metadata`]. Only a
-    /// [member](crate::service::Builder::member) writes them: about 110 bytes for each ID that the cluster has ever had.
+    /// Bytes that replace the stored ones, for [`Saved::metadata`]:
+    /// about 110 bytes for each ID that the cluster has ever had.
     /// Removed IDs count, because their old storages must still be recognized.
     #[must_use]
     pub fn metadata(&self) -> Option<&'a [u8]> {

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use whitewater_raft::message::{Body, Extension};
 use whitewater_raft::service::{
-    BoxError, Builder, Envelope, Error, Event, FrozenState, Index, MemoryStorage, NodeId, Output, Raft,
-    RequestId, Role, Saved, SnapshotFiles, SnapshotReader, StateMachine, Storage, Task, Update,
+    BoxError, Builder, Envelope, Error, Event, FrozenState, Index, Members, MemoryStorage, NodeId, Output,
+    Raft, RequestId, Role, Saved, SavedSnapshot, SnapshotFiles, SnapshotReader, StateMachine, Storage, Task,
+    Update,
 };
 
 use crate::fuse::{fallible_call, infallible_call, survive};
@@ -71,6 +72,19 @@ pub(crate) struct Disk(pub(crate) Arc<Mutex<DiskContent>>);
 impl Disk {
     pub(crate) fn content(&self) -> std::sync::MutexGuard<'_, DiskContent> {
         self.0.lock().unwrap()
+    }
+
+    /// A storage as `Builder::new` and `Builder::joining` of earlier releases left it at their first start.
+    pub(crate) fn without_metadata(id: u8, voters: &[u8]) -> Self {
+        let members = Members::of(&Vec::from_iter(ids(voters)));
+        let mut disk = Self::default();
+        disk.write(Update::new().with_snapshot(&SavedSnapshot::new(NodeId(id), (0, 0), members, Vec::new())))
+            .unwrap();
+        disk
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.content().storage.load().unwrap().metadata.is_empty()
     }
 
     pub(crate) fn backup(&self) -> Self {
@@ -220,8 +234,8 @@ impl Cluster {
 
     pub(crate) fn found(mut self) -> Self {
         (0..3).for_each(|id| self.start(id, Disk::default()));
-        self.call(0, Raft::bootstrap).unwrap();
-        self.change(0, &[0], &[1, 2]).unwrap();
+        self.call(0, |node, now| node.bootstrap(now, ids(&[0, 1, 2]))).unwrap();
+        assert!(self.run_until(10, |cluster| cluster.node(0).members().voters.len() == 3));
         self.change(0, &[0, 1, 2], &[]).unwrap();
         self
     }

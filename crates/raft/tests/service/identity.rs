@@ -1,11 +1,11 @@
-//! Bootstrapping, other clusters, and lost or outdated storage.
+//! Other clusters, and lost or outdated storage.
 
 use std::time::Duration;
 
 use whitewater_raft::message::{Body, Extension};
 use whitewater_raft::service::rules::ServiceRules;
 use whitewater_raft::service::{
-    Builder, ClusterId, Error, Event, HardState, MemoryStorage, NodeId, Raft, Role, Storage, Update,
+    Builder, ClusterId, Error, Event, HardState, MemoryStorage, NodeId, Role, Storage, Update,
 };
 
 use crate::cluster::{Bytes, Cluster, Disk, HEARTBEAT, ids};
@@ -22,22 +22,6 @@ fn empty_nodes_never_found_a_cluster_by_themselves() {
     (0..3).for_each(|id| cluster.start(id, Disk::default()));
     cluster.run_for_seconds(30);
     assert!(cluster.sent.is_empty() && cluster.leaders().is_empty() && cluster.node(0).status().is_empty);
-}
-
-#[test]
-fn bootstrap_is_refused_if_the_node_knows_of_a_cluster() {
-    let mut cluster = Cluster::new(|builder| builder);
-    let error = cluster.call(1, Raft::bootstrap).unwrap_err().to_string();
-    assert_eq!(error, format!("n2 already belongs to cluster {}", cluster.node(0).cluster().unwrap()));
-
-    cluster.stop(0);
-    cluster.start(1, Disk::default());
-    cluster.run_for_seconds(3);
-    assert!(cluster.call(1, Raft::bootstrap).unwrap_err().to_string().contains("add n2 to it instead"));
-
-    cluster.configure = |builder| builder.cluster(ClusterId::from(7));
-    cluster.start(3, Disk::default());
-    assert!(cluster.call(3, Raft::bootstrap).is_err());
 }
 
 #[test]
@@ -282,7 +266,9 @@ fn storage_that_drops_metadata_is_refused() {
     disk.content().load_fault = Some(|saved| saved.metadata.clear());
     cluster.start(0, disk.clone());
     let expected = "the storage failed: `load` must return the last `Update::metadata` as `Saved::metadata`";
-    assert_eq!(cluster.call(0, Raft::bootstrap).unwrap_err().to_string(), expected);
+    cluster.run_for_seconds(4);
+    cluster.step(0, |node, now| node.bootstrap(now, ids(&[0])));
+    assert_eq!(cluster.stopped[&0].to_string(), expected);
     assert_eq!(cluster.try_start(0, disk).unwrap_err().to_string(), expected);
 }
 
@@ -305,10 +291,9 @@ fn storage_that_keeps_the_metadata_but_not_the_state_is_refused() {
 #[test]
 fn cluster_without_identity_is_upgraded_and_named_node_by_node() {
     let mut cluster = Cluster::empty(|builder| builder);
-    let start_without_identity =
-        |id, disk| Builder::new(NodeId(id), ids(&[0, 1, 2])).start(Duration::ZERO, disk, Bytes::default());
     for id in 0..3 {
-        cluster.start(id, start_without_identity(id, Disk::default()).unwrap().into_storage());
+        cluster.start(id, Disk::without_metadata(id, &[0, 1, 2]));
+        cluster.call(id, |node, now| node.bootstrap(now, ids(&[0, 1, 2]))).unwrap();
     }
     cluster.run_for_seconds(5);
     cluster.write(cluster.leaders()[0], b"a").unwrap();
@@ -320,8 +305,7 @@ fn cluster_without_identity_is_upgraded_and_named_node_by_node() {
     cluster.restart(2);
     cluster.write(cluster.leaders()[0], b"b").unwrap();
     assert!(cluster.stopped.is_empty() && cluster.node(2).state_machine().0 == b"ab");
-    let error = start_without_identity(0, cluster.disks[&0].backup()).unwrap_err().to_string();
-    assert_eq!(error, "the storage is that of a member of cluster 0000000000000007; use `Builder::member`");
+    assert_eq!(cluster.node(0).cluster(), Some(ClusterId::from(7)));
 }
 
 #[test]
@@ -410,10 +394,7 @@ fn late_timeout_now_does_not_elect_a_replacement_at_any_point_of_its_catching_up
 #[test]
 fn node_that_had_a_term_before_its_admission_restarts() {
     let mut cluster = Cluster::new(|builder| builder);
-    let mut disk = Builder::joining(NodeId(3))
-        .start(cluster.now, Disk::default(), Bytes::default())
-        .unwrap()
-        .into_storage();
+    let mut disk = Disk::without_metadata(3, &[]);
     disk.write(Update::new().with_hard_state(HardState { current_term: 1, voted_for: None })).unwrap();
     cluster.start(3, disk);
     cluster.change(0, &[0, 1, 2], &[3]).unwrap();
@@ -426,7 +407,7 @@ fn founder_with_leases_leads_at_once_and_its_memory_storage_can_be_recovered() {
     let builder = |random| Builder::member(NodeId(0), random).lease_reads(5);
     let mut storage = MemoryStorage::default();
     let mut founder = builder(1).start(HEARTBEAT, &mut storage, Bytes::default()).unwrap();
-    founder.bootstrap(HEARTBEAT).unwrap();
+    founder.bootstrap(HEARTBEAT + Duration::from_secs(4), ids(&[0])).unwrap();
     assert_eq!(founder.leader(), Some(NodeId(0)));
     let cluster = builder(2).force_new_cluster(&mut storage).unwrap();
     assert_eq!(builder(3).start(HEARTBEAT, storage, Bytes::default()).unwrap().cluster(), Some(cluster));

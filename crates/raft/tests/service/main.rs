@@ -2,8 +2,10 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
+mod calls;
 mod cluster;
 mod failures;
+mod founding;
 mod fuse;
 mod identity;
 mod learners;
@@ -17,4 +19,3 @@ mod sessions;
 mod snapshot_files;
 mod stalls;
 mod tasks;
-mod without_identity;

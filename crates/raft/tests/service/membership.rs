@@ -68,11 +68,11 @@ fn status_and_events_show_progress_and_unreachable_peers() {
     cluster.start(3, Disk::default());
     cluster.run_for_seconds(3);
     expect_test::expect![[r#"
-        leader n1, term 1, commit index 6, voters {n1, n2, n3}, learners {n4}
-          cluster 5692161d100b05e5, snapshot up to 0, log up to 6 of term 1 (484 bytes)
-          n2: acknowledged up to 4, UNREACHABLE for 3.4s
-          n3: acknowledged up to 6
-          n4: acknowledged up to 6"#]]
+        leader n1, term 1, commit index 5, voters {n1, n2, n3}, learners {n4}
+          cluster 5692161d100b05e5, snapshot up to 0, log up to 5 of term 1 (372 bytes)
+          n2: acknowledged up to 3, UNREACHABLE for 3.4s
+          n3: acknowledged up to 5
+          n4: acknowledged up to 5"#]]
     .assert_eq(&cluster.node(0).status().to_string());
 
     cluster.restart(1);

@@ -1,13 +1,16 @@
-//! Client sessions: retries, expiry, and clients that keep their IDs.
+//! Client sessions: their identity, retries and expiry.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use whitewater_raft::service::{
-    BoxError, Index, Session, SessionCommand, SessionError, SessionStateMachine, Sessions, SnapshotReader,
-    StateMachine,
+    BoxError, Builder, Error, Index, MemoryStorage, NodeId, Output, Session, SessionCommand, SessionError,
+    SessionStateMachine, Sessions, SnapshotReader, StateMachine,
 };
+
+use crate::cluster::Cluster;
 
 /// Counts its commands, and returns the count.
 #[derive(Debug, Default)]
@@ -43,11 +46,15 @@ impl SessionStateMachine for Counter {
     }
 }
 
+fn session(key: u64, since: Index) -> Session {
+    Session::from_words([key, since, 1])
+}
+
 #[test]
 fn retries_return_the_first_result_until_the_session_expires() {
-    let (a, b, c) = (Session::new(1, 0), Session::new(2, 0), Session::new(3, 0));
+    let (a, b, c) = (session(1, 0), session(2, 0), session(3, 0));
     let mut sessions = Sessions::new(Counter::default());
-    for (index, (session, expected)) in (1..).zip([
+    for (index, (request, expected)) in (1..).zip([
         (Some(a), Ok(1)),
         (Some(a), Ok(1)),
         (None, Ok(2)),
@@ -58,35 +65,52 @@ fn retries_return_the_first_result_until_the_session_expires() {
         (Some(c), Ok(5)),
         (Some(b), Err(SessionError::Expired)),
         (Some(a.next()), Ok(3)),
-        (Some(Session::new(4, 11)), Err(SessionError::FromTheFuture)),
-        (Some(Session::new(5, 11)), Ok(6)),
+        (Some(session(4, 11)), Err(SessionError::FromTheFuture)),
+        (Some(session(5, 11)), Ok(6)),
     ]) {
-        assert_eq!(sessions.apply(index, &SessionCommand::new(session, ())), expected, "index {index}");
+        assert_eq!(sessions.apply(index, &SessionCommand::new(request, ())), expected, "index {index}");
     }
 }
 
 #[test]
 fn snapshot_from_before_the_sessions_is_restored() {
     let (mut sessions, command) =
-        (Sessions::new(Counter::default()), SessionCommand::new(Some(Session::new(1, 0)), ()));
+        (Sessions::new(Counter::default()), SessionCommand::new(Some(session(1, 0)), ()));
     sessions.apply(1, &command).unwrap();
     sessions.restore(&Counter(7).snapshot()).unwrap();
     assert_eq!(sessions.apply(2, &command), Ok(8));
 }
 
 #[test]
-fn sessions_of_one_client_are_independent() {
-    let (first, second) = (Session::new(7, 0), Session::new(7, 1));
-    let mut sessions = Sessions::new(Counter::default());
-    for (index, (session, expected)) in (1..).zip([
-        (first, Ok(1)),
-        (second, Ok(2)),
-        (first.next(), Ok(3)),
-        (second, Ok(2)),
-        (Session::new(7, 4), Ok(4)),
-        (first.next(), Err(SessionError::Expired)),
-    ]) {
-        assert_eq!(sessions.apply(index, &SessionCommand::new(Some(session), ())), expected, "index {index}");
+fn session_that_is_opened_at_each_start_is_new_even_without_a_random_number() {
+    let mut storage = MemoryStorage::default();
+    for expected in 1..=5 {
+        let now = Duration::from_secs(5);
+        let builder = Builder::member(NodeId(0), 7);
+        let mut node =
+            builder.start(Duration::ZERO, &mut storage, Sessions::new(Counter::default())).unwrap();
+        assert!(matches!(node.open_session(), Err(Error::NotLeader { .. })));
+        node.bootstrap(Duration::ZERO, [NodeId(0)]).unwrap();
+        node.tick(now).unwrap();
+        // The commit index is still 0, at which the later sessions would have expired.
+        assert!(matches!(node.open_session(), Err(Error::Busy)));
+        while node.poll().unwrap().is_some() {}
+        let session = node.open_session().unwrap();
+        node.propose(now, SessionCommand::new(Some(session), ())).unwrap();
+        assert!(
+            matches!(node.poll(), Ok(Some(Output::Applied { result: Ok(count), .. })) if count == expected)
+        );
+    }
+}
+
+#[test]
+fn all_nodes_open_distinct_sessions() {
+    let mut cluster = Cluster::new(|builder| builder);
+    let mut keys = BTreeSet::new();
+    for id in [0, 0, 1, 1, 2] {
+        let session = cluster.call(id, |node, _| node.open_session()).unwrap();
+        assert_eq!(Session::from_words(session.to_words()), session);
+        assert!(keys.insert(session.to_words()[0]));
     }
 }
 
@@ -96,23 +120,17 @@ fn commands_of_commit_6945cbf0_give_its_snapshot() {
     let mut sessions = Sessions::new(Counter::default());
     for (index, (client, since, serial)) in (1..).zip([(6, 0, 1), (7, 1, 1), (7, 2, 1), (8, 3, 1), (7, 1, 2)])
     {
-        let session = Session::with_unique_id(client, since).with_serial(serial);
+        let session = Session::from_words([client, since, serial]);
         sessions.apply(index, &SessionCommand::new(Some(session), ())).unwrap();
     }
     let words = [1, 2, 7, 2, 5, 8, 4, 8, 1, 4, 8, 3, 4].map(u64::to_le_bytes);
     assert_eq!(sessions.snapshot(), [b"\xffraft sessions 1\xff", words.as_flattened()].concat());
 }
 
-/// A client may rebuild its session from its numbers after an upgrade.
-#[test]
-fn key_of_a_session_is_stable() {
-    assert_eq!(Session::new(7, 1), Session::with_unique_id(0x7ab4_0e09_0f36_3a7a, 1));
-}
-
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Each step sends a request of one of a few sessions, which share two IDs. A second replica is rebuilt from a snapshot before each.
+    /// Each step sends a request of one of a few sessions. A second replica is rebuilt from a snapshot before each.
     #[test]
     fn no_request_is_applied_twice_across_expiry_and_snapshots(steps in prop::collection::vec((0..6_u64, 1..4_u64), 0..40)) {
         let (mut sessions, mut restored) = (Sessions::new(Counter::default()), Sessions::new(Counter::default()));
@@ -123,7 +141,7 @@ proptest! {
             restored = Sessions::new(Counter::default());
             restored.restore_from(&mut SnapshotReader::new(&data)).unwrap();
 
-            let session = Session::new(client % 2, *starts.entry(client).or_insert(index - 1)).with_serial(serial);
+            let session = session(client, *starts.entry(client).or_insert(index - 1)).with_serial(serial);
             let (command, count) = (SessionCommand::new(Some(session), ()), sessions.inner().0);
             let result = sessions.apply(index, &command);
             prop_assert_eq!(result, restored.apply(index, &command));

@@ -1,7 +1,6 @@
 //! Holds one configured instance of the system under test for each distinct set of node options.
 //! Usually all nodes share one instance.
 
-use crate::options::StandardOption;
 use crate::replica::{
     Ability, ElectionTimer, Limitation, System, Unsupported, UnsupportedChange, lacks_persistence,
 };
@@ -22,17 +21,6 @@ pub(crate) struct NodeSystems<S> {
     distinct_systems: Vec<S>,
     /// For each node, the index of the node's system in the list of distinct systems.
     system_index_by_node: Vec<usize>,
-}
-
-/// `config` is that of one node.
-fn lacks_identity(config: &SystemConfig) -> bool {
-    config.options.get(StandardOption::NoIdentity.name()).is_some_and(|value| *value != 0)
-}
-
-fn mixed_identity_error() -> Unsupported {
-    Unsupported(
-        "nodes with and without `no_identity` form no cluster; set it for all, from the start".to_owned(),
-    )
 }
 
 impl<S: System> NodeSystems<S> {
@@ -72,9 +60,6 @@ impl<S: System> NodeSystems<S> {
             let reason =
                 "the nodes declare different quorum sizes; give all of them the options that set these";
             return Err(Unsupported(reason.to_owned()));
-        }
-        if configs.iter().any(|config| lacks_identity(config) != lacks_identity(&configs[0])) {
-            return Err(mixed_identity_error());
         }
         // Require only one node to support each feature, so that a scenario can mix nodes with and without
         // the feature.
@@ -127,11 +112,7 @@ impl<S: System> NodeSystems<S> {
         options: &BTreeMap<String, u64>,
     ) -> Result<S, Unsupported> {
         let (old_system, mut config) = (self.for_node(node), plan.system.for_node(node).into_owned());
-        let lacked_identity = lacks_identity(&config);
         config.options.extend(options.clone());
-        if lacks_identity(&config) != lacked_identity {
-            return Err(mixed_identity_error());
-        }
         let system = catch_configuration_panic(&config, || old_system.reconfigure(&config))?;
         if system.quorum_sizes() != old_system.quorum_sizes() {
             let reason = "the options change the quorum sizes, which must be equal on all nodes";

@@ -47,6 +47,7 @@ fn operations_campaign_finds_the_planted_bugs() {
     for (bug, property) in [
         ("admits-empty-voter", Property::PersistBeforeSend),
         ("bootstraps-empty-disk", Property::PersistBeforeSend),
+        ("founds-second-cluster", Property::ElectionSafety),
         ("ignores-lost-writes", Property::PersistBeforeSend),
         ("compares-only-write-counts", Property::PersistBeforeSend),
         ("skips-snapshot-file-sync", Property::Panicked),
@@ -136,16 +137,38 @@ fn stale_reads_are_allowed_only_on_request_and_once_a_clock_has_broken_a_lease()
 
 #[test]
 fn only_a_system_that_reuses_ids_replaces_a_disk_while_a_voter_lags() {
-    for (no_identity, expectation) in [(0, "before_recovery"), (1, "never")] {
+    for (system, expectation) in [("whitewater-service", "before_recovery"), ("whitewater", "never")] {
         let text = format!(
             r#"{{ version: 1, name: "a", nodes: 5, run_for: "3s", expect: [{{ {expectation}: "completed(a)" }}],
-              system: {{ "whitewater-service": {{ members: 5, no_identity: {no_identity} }} }},
+              system: {{ "{system}": {{ members: 5, check_quorum: 1 }} }},
               timeline: [{{ at: "0s", do: {{ isolate: {{ node: "n3" }} }} }},
                 {{ id: "a", at: "1s", do: {{ replace_disk: {{ node: "n2" }} }} }}] }}"#
         );
         assert_passes(
             Scenario::parse("a.json", &text).unwrap_or_else(|errors| panic!("{}", errors[0])).plan(1),
         );
+    }
+}
+
+#[test]
+fn large_writes_keep_up_on_half_loaded_links_with_jitter() {
+    for (latency, size, period) in
+        [(40, 400, 200), (80, 400, 200), (150, 400, 200), (80, 800, 400), (150, 200, 100)]
+    {
+        let text = format!(
+            r#"{{ version: 1, name: "a", nodes: 3, run_for: "20s", settle: false, election_timeout: ["1s", "2s"], heartbeat: "100ms",
+              system: {{ "whitewater-service": {{ pre_vote: 1, check_quorum: 1 }} }},
+              network: {{ latency: "{latency}ms-{}ms" }}, capacity: {{ command_size: "{size}KB", link_rate: "4MiB/s" }},
+              clients: [{{ count: 1, every: "{period}ms", reads: 0, timeout: "60s" }}],
+              timeline: [{{ at: "1ms", do: {{ timeout: {{ node: "n1" }} }} }}],
+              expect: [{{ committed_at_least: {} }}] }}"#,
+            latency + latency / 10,
+            18_000 / period
+        );
+        let scenario = Scenario::parse("a.json", &text).unwrap_or_else(|errors| panic!("{}", errors[0]));
+        for seed in 1..=5 {
+            assert_passes(scenario.plan(seed));
+        }
     }
 }
 
@@ -207,7 +230,7 @@ fn outdated_configuration_does_not_stop_a_new_node() {
 }
 
 #[test]
-fn nodes_without_an_identity_pass() {
+fn stored_scenario_with_no_identity_still_runs() {
     for name in ["campaign/default.json", "campaign/snapshots.json", "campaign/operations.json"] {
         let scenario = load_scenario(name);
         for seed in 1..=15 {

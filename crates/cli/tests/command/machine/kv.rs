@@ -21,7 +21,7 @@ impl ServiceSpec for KvExample {
 
     fn command(_: &Sessions<Store>, random: &mut Random) -> Command {
         let (key, value) = (random.text(), random.text());
-        let session = Session::new(random.client(), 0).with_serial(random.serial());
+        let session = Session::from_words([random.client(), 0, random.serial()]);
         Command::new(Some(session), Put { key: key.into(), value: value.into() })
     }
 

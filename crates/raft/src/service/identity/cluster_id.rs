@@ -6,7 +6,7 @@ use core::str::FromStr;
 
 use crate::service::error::Error;
 
-/// Identifies a cluster. It is drawn when the cluster is [bootstrapped](crate::service::Raft::bootstrap), and is
+/// Identifies a cluster. It is drawn when the cluster is [founded](crate::service::Raft::bootstrap), and is
 /// printed and parsed as 16 hexadecimal digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

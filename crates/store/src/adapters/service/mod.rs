@@ -42,7 +42,7 @@ pub trait ServiceSpec {
 }
 
 /// The [`Store`] for a [`ServiceSpec`]. It also checks what [`Storage::write`] promises: a crash loses only
-/// whole updates, and only the newest. If the storage keeps metadata or has snapshot files, they are tested too.
+/// whole updates, and only the newest. The metadata and any snapshot files are tested too.
 pub struct Service<S: ServiceSpec> {
     storage: S::Storage,
     /// A new term or vote waits for the next update, because a node combines them too.
@@ -74,9 +74,12 @@ impl Metadata {
         let last_index = saved.entries.last().map_or(0, |(index, _)| *index).max(snapshot_index);
         let actual =
             Self { term: saved.hard_state.current_term, snapshot_index, last_index, ..Self::default() };
-        // A storage for `Builder::new` need not keep metadata.
         if saved.metadata.is_empty() {
-            return Ok(actual);
+            // The first update has both a snapshot and metadata.
+            return match saved.snapshot {
+                None => Ok(actual),
+                Some(_) => Err("`load` must return the last `Update::metadata` as `Saved::metadata`".into()),
+            };
         }
         let stored: Self = serde_json::from_slice(&saved.metadata)
             .map_err(|error| format!("the metadata differs from what was written: {error}"))?;

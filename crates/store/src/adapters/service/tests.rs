@@ -133,7 +133,7 @@ fn settle(node: &mut Raft<Recorded, Recorded>, now: Duration) -> Result<(), BoxE
 fn node_calls() -> Result<Vec<&'static str>, BoxError> {
     let now = Duration::from_secs(60);
     let mut node = Builder::member(NODE, 1).start(Duration::ZERO, Recorded, Recorded)?;
-    node.bootstrap(Duration::ZERO)?;
+    node.bootstrap(now, [NODE])?;
     settle(&mut node, now)?;
     for _ in 0..2 {
         for _ in 0..3 {

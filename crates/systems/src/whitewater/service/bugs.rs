@@ -17,6 +17,8 @@ pub(super) enum Bug {
     AdmitsEmptyVoter,
     /// A node whose disk was replaced starts as a founder.
     BootstrapsEmptyDisk,
+    /// A node whose disk was replaced founds a cluster of its own without asking the other founders.
+    FoundsSecondCluster,
     /// A node that was admitted again votes before it has the log.
     VotesBeforeCatchingUp,
     /// A node that was admitted again obeys a TimeoutNow that was sent to its predecessor, before it has the log.
@@ -59,13 +61,14 @@ pub(super) enum Bug {
     FollowsDeadLeader,
 }
 
-const BUGS: [(&str, Bug); 26] = [
+const BUGS: [(&str, Bug); 27] = [
     ("refuses-writes-during-transfer", Bug::RefusesWritesDuringTransfer),
     ("heartbeats-repeat-chunks", Bug::HeartbeatsRepeatChunks),
     ("heartbeats-repeat-entries", Bug::HeartbeatsRepeatEntries),
     ("compacts-during-restore", Bug::CompactsDuringRestore),
     ("admits-empty-voter", Bug::AdmitsEmptyVoter),
     ("bootstraps-empty-disk", Bug::BootstrapsEmptyDisk),
+    ("founds-second-cluster", Bug::FoundsSecondCluster),
     ("votes-before-catching-up", Bug::VotesBeforeCatchingUp),
     ("takes-over-before-catching-up", Bug::TakesOverBeforeCatchingUp),
     ("ignores-lost-writes", Bug::IgnoresLostWrites),
@@ -106,6 +109,7 @@ impl Bug {
                 rules.flow_control.retains_entries = |_, is_responsive| is_responsive
             }
             Self::AdmitsEmptyVoter => rules.admits = |members, node| members.all_nodes().contains(node),
+            Self::FoundsSecondCluster => rules.founds_at_once = true,
             Self::VotesBeforeCatchingUp => rules.may_vote_for = |_, _| true,
             Self::TakesOverBeforeCatchingUp => rules.checks_own_log = |is_transfer| !is_transfer,
             Self::IgnoresLostWrites => rules.contains_write = |_, _, _| true,

@@ -36,6 +36,11 @@ impl EventChecks {
         }
     }
 
+    /// The number of peers that have been empty since this node started.
+    pub(super) fn empty_peer_count(&self) -> usize {
+        self.empty_at.len()
+    }
+
     /// Panics if the event is false.
     pub(super) fn check(&mut self, event: &Event, step: u32, status: &Status) {
         let is_true = match event {
@@ -49,7 +54,7 @@ impl EventChecks {
             }
             Event::LeaderLost(leader) => self.reported_leader.take() == Some(*leader),
             Event::Joined(cluster) => !status.is_empty && *cluster == status.cluster,
-            Event::ListedAsVoter(_) => status.is_empty,
+            Event::ListedAsVoter(_) | Event::AwaitsFounders(_) | Event::ClusterExists => status.is_empty,
             Event::ElectionStarted(term) => *term <= status.term,
             Event::SnapshotStored(index) => *index <= status.snapshot_index,
             Event::PeerLostState(peer) => self
@@ -76,7 +81,7 @@ impl EventChecks {
         assert!(is_true, "the node reports an event that did not happen: {event}");
     }
 
-    /// Panics if an idle node has not reported its configuration. One without an identity reports nothing.
+    /// Panics if an idle node has not reported its configuration.
     pub(super) fn check_idle(&self, members: &Members) {
         assert!(self.members.is_none_or(|reported| reported == *members), "no event reports {members}");
     }

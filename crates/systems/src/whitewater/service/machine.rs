@@ -101,7 +101,7 @@ impl StateMachine for RecordingStateMachine {
     type Output = Option<Command>;
 
     fn apply(&mut self, index: Index, &command: &Command) -> Option<Command> {
-        let session = Session::new(command.client().into(), 0).with_serial(command.serial());
+        let session = Session::from_words([command.client().into(), 0, command.serial()]);
         let seed_before = self.sessions.inner().seed;
         let result = self.sessions.apply(index, &SessionCommand::new(Some(session), command));
         self.calls.get().push(Call::Apply {

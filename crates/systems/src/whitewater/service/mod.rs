@@ -33,7 +33,7 @@ use whitewater_scenario::plan::SystemConfig;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Ability, ElectionTimer, StartState, System, Unsupported};
 
-/// The option that starts the nodes with `Builder::new` and `Builder::joining` instead of `Builder::member`.
+/// Stored scenarios and regressions may have this option. It has no effect.
 const NO_IDENTITY_OPTION: &str = "no_identity";
 
 /// The ID of a cluster with several founders, which the simulator creates ready-made.
@@ -48,7 +48,6 @@ const STARTS_PER_FORCED_RECOVERY: u64 = 4;
 #[derive(Clone, Debug)]
 pub(crate) struct ServiceApiSystem {
     options: Options,
-    has_identity: bool,
     bug: Option<Bug>,
     abilities: Vec<Ability>,
 }
@@ -77,25 +76,24 @@ impl System for ServiceApiSystem {
             return Err(Unsupported("whitewater-service takes one planted bug at a time".to_owned()));
         }
         let mut config = config.clone();
-        let has_identity = config.options.remove(NO_IDENTITY_OPTION).unwrap_or(0) == 0;
+        config.options.remove(NO_IDENTITY_OPTION);
         let options = Options::from_config(&config)?;
         let mut abilities = options.abilities().to_vec();
 
         // A node that has stopped can only be replaced by a membership change.
-        if has_identity && options.initial_voter_count > 0 {
+        if options.initial_voter_count > 0 {
             abilities.extend([Ability::DetectsEmptyDisk, Ability::DetectsOutdatedDisk, Ability::ReusesIds]);
         }
-        Ok(Self { options, has_identity, bug: bugs.first().copied(), abilities })
+        Ok(Self { options, bug: bugs.first().copied(), abilities })
     }
 
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
         let (calls, random) = (Calls::default(), mix(start_state.luck, effects.step().into()));
         let is_original = !effects.has_replacement_disk() || self.bug == Some(Bug::BootstrapsEmptyDisk);
         let voters = self.options.initial_voters(&start_state);
-        let founders = if is_original || !self.has_identity { &voters[..] } else { &[] };
+        let founders = if is_original { &voters[..] } else { &[] };
         // A sole founder starts as in production. Others get the disks of a cluster that predates its identity.
-        let is_bootstrap = self.has_identity
-            && founders.len() == 1
+        let is_bootstrap = founders.len() == 1
             && recover_from_disk(&start_state, effects, Members::default()).snapshot.is_none();
         let saved =
             recover_from_disk(&start_state, effects, Members::of(if is_bootstrap { &[] } else { founders }));
@@ -105,27 +103,32 @@ impl System for ServiceApiSystem {
         let mut storage = RecordingStorage::new(calls.clone(), saved);
         let append_fault = Shared::default();
         // Three nodes in four keep their snapshots in files, so that most clusters mix both kinds.
-        if self.has_identity && !mix(start_state.luck, 0).is_multiple_of(4) {
+        if !mix(start_state.luck, 0).is_multiple_of(4) {
             storage = storage.with_files(effects, append_fault.clone(), self.bug);
         }
-        let survivor = (self.has_identity && mix(random, 0).is_multiple_of(STARTS_PER_FORCED_RECOVERY))
+        let survivor = mix(random, 0)
+            .is_multiple_of(STARTS_PER_FORCED_RECOVERY)
             .then(|| Survivor::recover(raft::NodeId(start_state.node.0), &mut storage, mix(random, 1)))
             .and_then(|result| result.unwrap_or_else(|error| panic!("in a forced recovery: {error}")));
         let options = self.options.with_sizes(effects.sizes());
         let (limits, now) = (Self::byte_limits(&options), node_clock(effects));
         let machine = RecordingStateMachine::new(calls.clone(), random, self.bug);
         let mut builder = self.builder(&start_state, founders, random, (&options, limits));
-        if self.has_identity && is_prepared && self.options.initial_voter_count > 1 {
+        if is_prepared && self.options.initial_voter_count > 1 {
             builder = builder.cluster(ClusterId::from(CLUSTER_ID));
         }
         let result = builder.start(now, storage, machine);
         let mut raft = result.unwrap_or_else(|error| panic!("{error}"));
-        if is_bootstrap {
-            raft.bootstrap(now).unwrap_or_else(|error| panic!("{error}"));
+        // Every node bootstraps at every start. Once a disk has been replaced, the operator names all hosts as founders.
+        let hosts = Vec::from_iter((0..start_state.voters).map(raft::NodeId));
+        let named_founders = if is_original { founders } else { &hosts };
+        // The checks follow a single cluster, so a node must not start over after the only disk is lost.
+        if named_founders.len() > usize::from(!is_original) {
+            raft.bootstrap(now, named_founders.iter().copied()).unwrap_or_else(|error| panic!("{error}"));
         }
         // Only a node that is configured with its cluster ID can tell an old cluster from a wrong storage.
-        let old_leader = (self.has_identity && founders.len() > 1)
-            .then(|| OldLeader::of(raft.id()).unwrap_or_else(|error| panic!("{error}")));
+        let old_leader =
+            (founders.len() > 1).then(|| OldLeader::of(raft.id()).unwrap_or_else(|error| panic!("{error}")));
         Server::start(
             raft,
             Replay::new(calls, start_state.snapshot),
@@ -195,12 +198,10 @@ impl ServiceApiSystem {
         (options, limits): (&Options, ByteLimits),
     ) -> Builder {
         let (id, to_duration) = (raft::NodeId(start_state.node.0), Duration::from_nanos);
-        let mut builder = match (self.has_identity, founders.len()) {
-            (true, 0 | 1) => Builder::member(id, random),
-            (true, _) => Builder::member(id, random).cluster(ClusterId::from(CLUSTER_ID)),
-            (false, 0) => Builder::joining(id),
-            (false, _) => Builder::new(id, founders.iter().copied()),
-        };
+        let mut builder = Builder::member(id, random);
+        if founders.len() > 1 {
+            builder = builder.cluster(ClusterId::from(CLUSTER_ID));
+        }
         // Short runs would otherwise rarely need a snapshot.
         if options.sizes.is_none() && mix(start_state.luck, 1).is_multiple_of(2) {
             builder = builder.max_retained_bytes(0);
@@ -216,6 +217,9 @@ impl ServiceApiSystem {
                 .snapshot_chunk_bytes(TYPICAL_SNAPSHOT_BYTES.div_ceil(options.chunks_per_snapshot as usize));
         }
         let mut rules = self.bug.map_or(ServiceRules::CORRECT, Bug::rules);
+        // A scenario expects its first voter to lead from the start.
+        rules.founds_at_once |= founders.len() == 1;
+        rules.max_chunks_in_flight = options.chunks_in_flight();
         // Like a real snapshot, the small one here must take several appends.
         rules.write_buffer_bytes = TYPICAL_SNAPSHOT_BYTES / 3;
         if self.bug != Some(Bug::QueuesReadsWithoutLimit) {

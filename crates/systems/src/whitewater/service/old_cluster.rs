@@ -32,9 +32,10 @@ pub(super) struct OldLeader(Envelope<Command>);
 impl OldLeader {
     pub(super) fn of(node: NodeId) -> Result<Self, Error> {
         // The old leader has the ID of one of the node's present peers.
-        let (id, now) = (NodeId(u8::from(node.0 == 0)), Duration::ZERO);
-        let mut leader = Builder::member(id, 1).start(now, MemoryStorage::default(), NoState)?;
-        leader.bootstrap(now)?;
+        let id = NodeId(u8::from(node.0 == 0));
+        let mut leader = Builder::member(id, 1).start(Duration::ZERO, MemoryStorage::default(), NoState)?;
+        let now = Duration::from_secs(60);
+        leader.bootstrap(now, [id])?;
         while leader.poll()?.is_some() {}
         leader.change_members(now, [id], [node])?;
         leader.tick(leader.deadline())?;

@@ -79,6 +79,7 @@ pub(crate) struct Server {
     replay: Replay,
     options: Options,
     limits: ByteLimits,
+    node_count: usize,
     step_down_timeout: Nanos,
     /// A background task takes up to a heartbeat interval.
     max_task_duration: Nanos,
@@ -117,6 +118,13 @@ impl Replica for Server {
             }
             Event::Message { message: ServiceMessage(Some(envelope), state_id, sender), .. } => {
                 self.event_checks.on_receive(envelope, sender.empty_at);
+                // Once every node has lost its disk, they may rightly found another cluster, which the checks cannot follow.
+                if sender.empty_at.is_some()
+                    && self.event_checks.empty_peer_count() + 1 == self.node_count
+                    && self.raft.status().is_empty
+                {
+                    return;
+                }
                 self.member_checks.on_receive(envelope, now);
                 self.replay.received_state = *state_id;
                 if let Some(survivor) = &mut self.survivor {
@@ -229,6 +237,7 @@ impl Server {
             replay,
             options,
             limits,
+            node_count: start_state.voters.into(),
             step_down_timeout: start_state.election_timeout.1 + 2 * start_state.heartbeat,
             max_task_duration: start_state.heartbeat.max(1),
             tasks: VecDeque::new(),

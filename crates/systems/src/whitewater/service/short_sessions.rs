@@ -64,14 +64,14 @@ fn describe([client, since, serial]: &Request) -> String {
 #[derive(Clone, Debug)]
 pub(super) struct ShortSessions {
     table: Sessions<Executed>,
-    new_session: fn(u64, Index) -> Session,
+    /// The key of the session that a client began at an index.
+    key_of: fn(u64, Index) -> u64,
 }
 
 impl ShortSessions {
     pub(super) fn new(bug: Option<Bug>) -> Self {
-        let new_session =
-            if bug == Some(Bug::ConfusesSessions) { Session::with_unique_id } else { Session::new };
-        Self { table: Sessions::new(Executed::default()), new_session }
+        let key_of = if bug == Some(Bug::ConfusesSessions) { |client, _| client } else { mix };
+        Self { table: Sessions::new(Executed::default()), key_of }
     }
 
     /// Applies the request that this entry stands for, and checks its result.
@@ -79,7 +79,7 @@ impl ShortSessions {
         let draw = |purpose, bound| mix(mix(command.word(), index), purpose) % bound;
         let since = ((index - 1) / SESSION_ENTRIES).saturating_sub(draw(0, 2)) * SESSION_ENTRIES;
         let request @ [client, _, serial] = [draw(1, 2), since, 1 + draw(2, 3)];
-        let session = (self.new_session)(client, since).with_serial(serial);
+        let session = Session::from_words([(self.key_of)(client, since), since, serial]);
         let result = self.table.apply(index, &SessionCommand::new(Some(session), request));
         let mut executed = self.table.inner().0.iter();
         let is_right = match result {

@@ -2,8 +2,11 @@
 
 #[path = "../../../../../raft/examples/kv/disk.rs"]
 mod disk;
+#[path = "../../../../../raft/examples/kv/old_files.rs"]
+mod old_files;
 #[path = "../../../../../raft/examples/kv/snapshots.rs"]
 mod snapshots;
+mod upgrade;
 
 use crate::machine::kv::store;
 use disk::Disk;
@@ -31,7 +34,7 @@ impl ServiceSpec for KvExample {
     }
 }
 
-/// The regressions in this folder are the failures that the example's workarounds for redb prevent. Set
+/// The regressions in this folder are failures of redb 2.6. Set
 /// `STORE_PROFILE` to run another profile.
 #[test]
 #[ignore = "it is slow; `make test-kv-store` runs it"]

@@ -1,12 +1,12 @@
-//! Nodes from `Builder::new` and `Builder::joining`: input validation, and the handling of storage failures.
+//! Single calls and their order: input validation, storage failures, and snapshots without files.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
 use std::time::Duration;
 
 use whitewater_raft::service::{
-    BoxError, Builder, Envelope, Error, Index, MemoryStorage, NodeId, Output, Raft, Role, Saved,
-    StateMachine, Storage, Update,
+    BoxError, Builder, Envelope, Error, Index, Members, MemoryStorage, NodeId, Output, Raft, Role, Saved,
+    SavedSnapshot, StateMachine, Storage, Update,
 };
 
 const NODE_IDS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
@@ -43,6 +43,16 @@ struct FaultyStorage {
     corrupt_state: Option<fn(&mut Saved<u8>)>,
 }
 
+impl FaultyStorage {
+    /// A storage of a cluster that predates metadata, which needs no founding.
+    fn of_voter(id: NodeId) -> Self {
+        let mut storage = Self::default();
+        let snapshot = SavedSnapshot::new(id, (0, 0), Members::of(&NODE_IDS), Vec::new());
+        storage.write(Update::new().with_snapshot(&snapshot)).unwrap();
+        storage
+    }
+}
+
 impl Storage<u8> for FaultyStorage {
     fn load(&mut self) -> Result<Saved<u8>, BoxError> {
         let mut saved_state = self.memory_storage.load()?;
@@ -70,9 +80,9 @@ struct TestCluster {
 impl TestCluster {
     /// Starts three nodes, each with the settings that `configure` applies, and elects n1 leader.
     fn new(configure: impl Fn(Builder, NodeId) -> Builder) -> Self {
-        let disks: [FaultyStorage; 3] = Default::default();
+        let disks = NODE_IDS.map(FaultyStorage::of_voter);
         let start_node = |(id, disk): (NodeId, &FaultyStorage)| {
-            configure(Builder::new(id, NODE_IDS), id)
+            configure(Builder::member(id, 1), id)
                 .start(MILLISECOND, disk.clone(), ByteListStateMachine::default())
                 .unwrap()
         };
@@ -90,7 +100,7 @@ impl TestCluster {
                 if should_deliver(&envelope) {
                     self.nodes[usize::from(envelope.to().0)].receive(self.now, envelope).unwrap();
                 }
-            } else {
+            } else if !matches!(output, Output::Event(_)) {
                 self.client_outputs.push(output);
             }
         }
@@ -105,9 +115,8 @@ impl TestCluster {
 
 #[test]
 fn builder_error_names_the_invalid_setting() {
-    let valid_builder = || Builder::new(NODE_IDS[0], NODE_IDS);
+    let valid_builder = || Builder::member(NODE_IDS[0], 1);
     for (builder, expected) in [
-        (Builder::new(NodeId(7), NODE_IDS), "n8, which is NodeId(7), is not among the voters"),
         (valid_builder().election_timeout(Duration::ZERO..=Duration::ZERO), "election_timeout is 0ns to 0ns"),
         (
             valid_builder().election_timeout(500 * MILLISECOND..=500 * MILLISECOND),
@@ -192,7 +201,7 @@ fn restart_rejects_inconsistent_stored_state() {
     cluster.deliver_messages(|_| true);
     let disk = cluster.nodes.remove(0).into_storage();
     let restart = |corrupt_state| {
-        Builder::new(NODE_IDS[0], [NODE_IDS[0]]).start(
+        Builder::member(NODE_IDS[0], 2).start(
             MILLISECOND,
             FaultyStorage { corrupt_state, ..disk.clone() },
             ByteListStateMachine::default(),
@@ -213,8 +222,9 @@ fn restart_rejects_inconsistent_stored_state() {
         restart_error(|saved_state| saved_state.snapshot.as_mut().unwrap().members = Default::default())
             .contains("snapshot differs")
     );
-    let wrong_node_error =
-        Builder::joining(NODE_IDS[1]).start(MILLISECOND, disk, ByteListStateMachine::default()).unwrap_err();
+    let wrong_node_error = Builder::member(NODE_IDS[1], 2)
+        .start(MILLISECOND, disk, ByteListStateMachine::default())
+        .unwrap_err();
     assert!(
         wrong_node_error.to_string().ends_with("it belongs to n1, and this node is n2"),
         "{wrong_node_error}"
@@ -254,9 +264,9 @@ fn restarted_follower_honours_leader_lease_even_with_lease_reads_off() {
     cluster.advance_and_heartbeat(0, |_| true);
     for id in [NODE_IDS[1], NODE_IDS[2]] {
         let disk = cluster.nodes.remove(1).into_storage();
-        cluster.nodes.push(
-            Builder::new(id, NODE_IDS).start(cluster.now, disk, ByteListStateMachine::default()).unwrap(),
-        );
+        cluster
+            .nodes
+            .push(Builder::member(id, 2).start(cluster.now, disk, ByteListStateMachine::default()).unwrap());
     }
     cluster.nodes[1].campaign(cluster.now).unwrap();
     cluster.deliver_messages(|envelope| envelope.to() != NODE_IDS[0]);
@@ -264,15 +274,18 @@ fn restarted_follower_honours_leader_lease_even_with_lease_reads_off() {
 }
 
 #[test]
-fn node_with_wiped_disk_must_rejoin_as_non_voter_to_avoid_divergence() {
+fn node_stops_if_an_undetected_loss_has_made_the_logs_diverge() {
     let mut cluster = TestCluster::new(|builder, _| builder);
+    let backup = cluster.nodes.remove(1).into_storage();
+    let restarted =
+        Builder::member(NODE_IDS[1], 3).start(MILLISECOND, backup.clone(), ByteListStateMachine::default());
+    cluster.nodes.insert(1, restarted.unwrap());
     cluster.nodes[0].propose(cluster.now, 1).unwrap();
     cluster.deliver_messages(|envelope| envelope.to() != NODE_IDS[2]);
-    for (builder, role) in
-        [(Builder::joining(NODE_IDS[1]), Role::Follower), (Builder::new(NODE_IDS[1], NODE_IDS), Role::Leader)]
-    {
-        cluster.nodes[1] =
-            builder.start(MILLISECOND, FaultyStorage::default(), ByteListStateMachine::default()).unwrap();
+    // Only n1 has seen the write that the backup lacks.
+    for (storage, role) in [(FaultyStorage::default(), Role::Follower), (backup, Role::Leader)] {
+        let builder = Builder::member(NODE_IDS[1], 2);
+        cluster.nodes[1] = builder.start(MILLISECOND, storage, ByteListStateMachine::default()).unwrap();
         cluster.now += 5_000 * MILLISECOND;
         cluster.nodes[2].campaign(cluster.now).unwrap();
         cluster.deliver_messages(|envelope| envelope.to() != NODE_IDS[0]);
@@ -280,27 +293,21 @@ fn node_with_wiped_disk_must_rejoin_as_non_voter_to_avoid_divergence() {
     }
     cluster.nodes[2].tick(cluster.now + 100 * MILLISECOND).unwrap();
     let mut results = Vec::new();
-    while let Some(Output::Send(envelope)) =
-        [2, 0].into_iter().find_map(|node| cluster.nodes[node].poll().ok()?)
-    {
-        results.push(
-            cluster.nodes[usize::from(envelope.to().0)].receive(cluster.now + 100 * MILLISECOND, envelope),
-        );
+    while let Some(output) = [2, 0].into_iter().find_map(|node| cluster.nodes[node].poll().ok()?) {
+        if let Output::Send(envelope) = output {
+            let node = &mut cluster.nodes[usize::from(envelope.to().0)];
+            results.push(node.receive(cluster.now + 100 * MILLISECOND, envelope));
+        }
     }
     assert!(results.iter().any(|result| matches!(result, Err(Error::Diverged(2)))), "{results:?}");
 }
 
 #[cfg(feature = "serde")]
 #[test]
-fn serialized_form_of_a_message_is_stable() {
-    let builder = Builder::new(NODE_IDS[0], NODE_IDS);
-    let mut node =
-        builder.start(MILLISECOND, FaultyStorage::default(), ByteListStateMachine::default()).unwrap();
-    node.campaign(MILLISECOND).unwrap();
-    let Ok(Some(Output::Send(pre_vote))) = node.poll() else { panic!("nothing was sent") };
-    let bytes = [0, 1, 0, 5, 0, 0, 0, 0];
-    assert_eq!(postcard::to_vec(&pre_vote).unwrap(), bytes);
-    assert_eq!(postcard::from_bytes::<Envelope<u8>>(&bytes).unwrap(), pre_vote);
+fn message_of_a_node_without_an_identity_is_refused() {
+    let mut cluster = TestCluster::new(|builder, _| builder);
+    let pre_vote = postcard::from_bytes::<Envelope<u8>>(&[0, 1, 0, 5, 0, 0, 0, 0]).unwrap();
+    assert!(matches!(cluster.nodes[1].receive(cluster.now, pre_vote), Err(Error::WrongCluster { .. })));
 }
 
 #[test]
