@@ -6,6 +6,7 @@
 //! A chunk is lost if the follower answers a later chunk or heartbeat without it. Copies [back off](crate::resends) as those of
 //! entries do.
 
+use core::mem;
 use core::ops::Range;
 
 use crate::features::Time;
@@ -15,14 +16,17 @@ use crate::resends::Resends;
 /// of this many intervals prove nothing.
 const INITIAL_WAIT_INTERVALS: u32 = 2;
 
-/// A gap may be due to a link that reorders chunks, where a second chunk in flight only makes copies. So this many go alone.
-const SINGLE_CHUNKS_AFTER_GAP: u32 = 4;
+/// A loss may be due to a link that reorders chunks, where a second chunk in flight only makes copies. So this many go alone,
+/// and twice as many as the last time if the loss came as soon as the window grew.
+const SINGLE_CHUNKS_AFTER_LOSS: u32 = 4;
 
 #[derive(Clone, Copy, Debug, Hash)]
 pub(crate) struct ChunkWindow {
     /// The next chunk to send, unless the follower has it.
     next: u32,
     size: u32,
+    /// The chunks that go alone after the latest loss.
+    single_count: u32,
     /// How many chunks must have arrived before the window grows.
     grows_from: u32,
     /// The end of the chunks that may have been sent twice. A second copy is answered like a chunk behind a gap.
@@ -35,6 +39,10 @@ pub(crate) struct ChunkWindow {
     /// When the follower last answered a chunk, or was sent one again.
     waits_since: Time,
     resends: Resends,
+    /// For how many intervals the follower reported a chunk missing before its last answer to one.
+    last_delay: u32,
+    /// For how many intervals it may do so. This is above 0 once heartbeats overtake chunks that have become slower.
+    patience: u32,
 }
 
 impl Default for ChunkWindow {
@@ -43,6 +51,7 @@ impl Default for ChunkWindow {
             next: 0,
             // The reply to the second chunk shows the loss of the first, or replaces its acknowledgement.
             size: 2,
+            single_count: 0,
             grows_from: 0,
             resent_end: None,
             timed_chunk: None,
@@ -50,6 +59,8 @@ impl Default for ChunkWindow {
             is_round_trip_confirmed: false,
             waits_since: 0,
             resends: Resends::default(),
+            last_delay: 0,
+            patience: 0,
         }
     }
 }
@@ -57,6 +68,13 @@ impl Default for ChunkWindow {
 impl ChunkWindow {
     /// Goes back to the first chunk that the follower lacks.
     pub(crate) fn rewind(&mut self, now: Time) {
+        if self.size > 1 && self.min_round_trip.is_some() {
+            let is_repeated =
+                self.next.saturating_sub(self.size) < self.grows_from.saturating_add(self.single_count);
+            self.single_count =
+                if is_repeated { self.single_count.saturating_mul(2) } else { SINGLE_CHUNKS_AFTER_LOSS };
+            self.grows_from = self.next.saturating_add(self.single_count);
+        }
         self.resent_end = self.resent_end.max(Some(self.next));
         self.next = 0;
         self.size = 1;
@@ -95,16 +113,16 @@ impl ChunkWindow {
     pub(crate) fn on_repeated_reply(&mut self, arrived: u32, now: Time) -> bool {
         // Even a needless copy shows that the link works, and that the awaited chunk may be queued behind it.
         self.on_arrival(now);
-        let is_gap = Some(arrived) > self.resent_end && arrived.saturating_add(1) < self.next;
-        if is_gap {
-            self.grows_from = arrived.saturating_add(SINGLE_CHUNKS_AFTER_GAP);
-        }
-        is_gap
+        Some(arrived) > self.resent_end && arrived.saturating_add(1) < self.next
     }
 
     fn on_arrival(&mut self, now: Time) {
         self.waits_since = now;
-        self.resends = Resends::default();
+        let delay = mem::take(&mut self.resends).missing_for();
+        // A loss delays one chunk, and a slow link all of them.
+        let repeated_delay = delay.min(self.last_delay);
+        self.patience = repeated_delay.saturating_mul(2).max(self.patience - self.patience.div_ceil(4));
+        self.last_delay = delay;
     }
 
     /// Records that the follower has rejected a heartbeat, and returns true if a copy is due. `max_delay` limits the wait
@@ -117,7 +135,7 @@ impl ChunkWindow {
             return false;
         }
         self.resends.on_missing();
-        let min_wait = if self.min_round_trip.is_some() { 0 } else { INITIAL_WAIT_INTERVALS };
+        let min_wait = if self.min_round_trip.is_some() { self.patience } else { INITIAL_WAIT_INTERVALS };
         self.resends.waited() >= self.resends.backoff().max(min_wait)
     }
 

@@ -4,9 +4,9 @@
 use core::mem;
 
 use crate::effects::Effects;
+use crate::link::Link;
 use crate::node::Node;
 use crate::progress::{Mode, Progress};
-use crate::resends::Link;
 use crate::rules::FeatureRules;
 use crate::types::Index;
 

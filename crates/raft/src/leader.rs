@@ -4,11 +4,11 @@
 
 use crate::effects::{Effects, Reason, Record, Suffix, Timer};
 use crate::follower_view::Rejection;
+use crate::link::Link;
 use crate::message::{Body, Message, Verdict};
 use crate::node::Node;
 use crate::progress::Mode;
 use crate::quorum;
-use crate::resends::Link;
 use crate::types::{Entry, Index, Role};
 
 impl<C: Clone> Node<C> {

@@ -227,6 +227,7 @@ mod follower_view;
 mod habits;
 mod hash;
 mod leader;
+mod link;
 pub mod log;
 pub mod members;
 pub mod message;

@@ -20,11 +20,6 @@
 //! There is no clock here. A wait counts the heartbeat intervals in which the follower has reported the data missing, so a
 //! pause of either node, or a link that is down, does not lengthen it.
 
-use core::mem;
-
-use crate::chunk_window::ChunkWindow;
-use crate::types::Index;
-
 /// A link that has long lost all data, but no heartbeats, recovers within this many intervals.
 const MAX_BACKOFF: u32 = 32;
 
@@ -36,68 +31,6 @@ const MAX_QUIET: u32 = 256;
 
 /// A copy that is acknowledged within this many intervals has not queued behind the earlier ones.
 const QUICK_COPY_INTERVALS: u32 = 3;
-
-/// On a slow link, one more message may be in flight after this many acknowledgements. A larger step could waste a whole window.
-const ACKNOWLEDGEMENTS_PER_MESSAGE: u32 = 16;
-
-/// With flow control, what a leader has sent to one follower, and what the replies have shown about the link.
-#[derive(Clone, Copy, Debug, Default, Hash)]
-pub(crate) struct Link {
-    /// The last entry of the latest message that had any, or 0 after a chunk. While probing, nextIndex does not show it.
-    pub(crate) last_sent: Index,
-    /// The last index that a heartbeat has asked about. Its rejection does not show that any entries were rejected.
-    pub(crate) last_asked: Index,
-    /// The first entry that the follower lacked, according to its latest rejection.
-    pub(crate) first_missing: Index,
-    /// Whether the next entries that are sent are a copy.
-    pub(crate) is_resending: bool,
-    /// The last entry of the oldest copy that has not been acknowledged.
-    pub(crate) copy_end: Option<Index>,
-    /// Whether matchIndex has risen since the last heartbeat.
-    pub(crate) has_advanced: bool,
-    /// Whether the stream has gone back to matchIndex since that last rose.
-    pub(crate) has_rewound: bool,
-    /// Whether the follower has rejected a request since matchIndex last rose.
-    pub(crate) has_rejected: bool,
-    /// Whether the follower has rejected entries that the leader has not resent, because the link is slow.
-    pub(crate) has_dropped_entries: bool,
-    /// The acknowledgements since the link was found slow, or since the follower last dropped entries there.
-    acknowledgements: u32,
-    pub(crate) entries: Resends,
-    pub(crate) chunks: ChunkWindow,
-}
-
-impl Link {
-    /// Records that entries are about to be sent again.
-    pub(crate) fn on_resend(&mut self) {
-        self.is_resending = true;
-        self.entries.on_resend();
-    }
-
-    /// Records that matchIndex has risen.
-    #[inline]
-    pub(crate) fn on_progress(&mut self, match_index: Index) {
-        self.has_advanced = true;
-        self.has_rewound = false;
-        self.has_rejected = false;
-        let starts_over = mem::take(&mut self.has_dropped_entries) || self.entries.backoff() > 0;
-        self.acknowledgements = if starts_over { 0 } else { self.acknowledgements.saturating_add(1) };
-        // A copy would be acknowledged to its end. So missing entries that end sooner came in an earlier message.
-        let is_before_copy =
-            self.copy_end.is_some_and(|end| (self.first_missing..end).contains(&match_index));
-        self.entries.on_progress(is_before_copy);
-        self.copy_end.take_if(|end| *end <= match_index);
-    }
-
-    /// On a slow link, how many full messages may be in flight when the next one is sent.
-    #[inline]
-    pub(crate) fn max_earlier_messages(&self) -> Option<u32> {
-        if self.entries.backoff() > 0 {
-            return Some(0);
-        }
-        self.entries.is_link_slow().then_some(self.acknowledgements / ACKNOWLEDGEMENTS_PER_MESSAGE)
-    }
-}
 
 /// For how long one follower has lacked its entries or its chunk, and how long that may last.
 #[derive(Clone, Copy, Debug, Default, Hash)]
@@ -146,7 +79,7 @@ impl Resends {
 
     /// Records that the follower has acknowledged new data. `is_before_copy` says that it was sent before any of the copies.
     #[inline]
-    fn on_progress(&mut self, is_before_copy: bool) {
+    pub(crate) fn on_progress(&mut self, is_before_copy: bool) {
         // Jitter lets a heartbeat overtake data too, but only briefly. That may keep a link slow, and not make it so.
         let min_wait = if self.is_link_slow() { 0 } else { 2 };
         let was_overtaken = if is_before_copy && self.resent_at > 0 {
@@ -168,6 +101,10 @@ impl Resends {
             self.patience = 0;
         }
         *self = Self { patience: self.patience, quiet_for: self.quiet_for, ..Self::default() };
+    }
+
+    pub(crate) fn missing_for(&self) -> u32 {
+        self.missing_for
     }
 
     /// For how long the follower has reported the data missing since it was last sent.

@@ -19,13 +19,13 @@ use crate::features::{
     CatchUpRound, Features, LastContact, LeadershipTransfer, LeaseRound, OwedAcknowledgement, ReadIndexState,
     RequiredLog, SlowQuorum, Time,
 };
+use crate::link::Link;
 use crate::log::Log;
 use crate::members::{ConfigHistory, Members};
 use crate::message::{Body, Extension, Message};
 #[cfg(debug_assertions)]
 use crate::node::invariants::InvariantChecker;
 use crate::progress::{Progress, SendWindow};
-use crate::resends::Link;
 use crate::rules::{FeatureRules, Rules, View};
 use crate::state::State;
 use crate::types::{Config, HardState, Index, NodeId, Role, Snapshot, Stored, Term};

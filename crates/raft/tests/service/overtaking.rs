@@ -77,8 +77,14 @@ impl Link {
     }
 }
 
-/// Lets node 2 catch up. Returns the bytes that it was sent, and the time, both in percent of the min.
-fn catch_up(data: Data, order: Order, steps_per_message: usize, mut random: u64) -> (usize, usize) {
+/// Lets node 2 catch up. The link carries its first `fast_bytes` four times as fast. Returns the bytes that it was sent, and the time, both in percent of the min.
+fn catch_up(
+    data: Data,
+    order: Order,
+    steps_per_message: usize,
+    fast_bytes: usize,
+    mut random: u64,
+) -> (usize, usize) {
     let mut cluster = Cluster::new(|builder: Builder| {
         builder.max_message_bytes(MESSAGE_BYTES as u64).max_bytes_in_flight(4 * MESSAGE_BYTES as u64)
     });
@@ -106,7 +112,8 @@ fn catch_up(data: Data, order: Order, steps_per_message: usize, mut random: u64)
                 cluster.deliver(envelope);
             }
         }
-        for envelope in link.transmit(MESSAGE_BYTES / steps_per_message) {
+        let rate = MESSAGE_BYTES / steps_per_message;
+        for envelope in link.transmit(if 4 * rate * step < fast_bytes { 4 * rate } else { rate }) {
             cluster.deliver(envelope);
         }
         if cluster.node(2).state_machine().0.len() >= DATA_BYTES {
@@ -122,7 +129,7 @@ fn slow_link_carries_data_at_most_three_times_in_any_order() {
     for data in [Data::Entries(100), Data::Entries(300), Data::Entries(780), Data::Snapshot] {
         for order in [Order::OldestFirst, Order::TwoLanes, Order::Shared, Order::Random] {
             for (seed, steps_per_message) in (1..).zip([4, 10, 16, 50]) {
-                let (bytes, time) = catch_up(data, order, steps_per_message, seed);
+                let (bytes, time) = catch_up(data, order, steps_per_message, 0, seed);
                 // Only copies can show that heartbeats overtake the data.
                 let (max_bytes, max_time) = if order == Order::OldestFirst { (125, 200) } else { (300, 300) };
                 if bytes > max_bytes || time > max_time {
@@ -130,6 +137,22 @@ fn slow_link_carries_data_at_most_three_times_in_any_order() {
                         "{data:?}, {order:?}, {steps_per_message}: {bytes}% of the bytes, {time}% of the time"
                     ));
                 }
+            }
+        }
+    }
+    assert!(failures.is_empty(), "{failures:#?}");
+}
+
+#[test]
+fn chunks_do_not_pile_up_on_a_link_that_becomes_slow() {
+    let mut failures = Vec::new();
+    for order in [Order::OldestFirst, Order::TwoLanes, Order::Shared, Order::Random] {
+        for (seed, steps_per_message) in (1..).zip([4, 10, 16, 50]) {
+            let (bytes, time) = catch_up(Data::Snapshot, order, steps_per_message, DATA_BYTES / 5, seed);
+            if bytes > 350 || time > 350 {
+                failures.push(format!(
+                    "{order:?}, {steps_per_message}: {bytes}% of the bytes, {time}% of the time"
+                ));
             }
         }
     }
