@@ -66,11 +66,15 @@ fn create_database(
 }
 
 fn open_database(path: &Path) -> Result<Database, BoxError> {
+    // redb's own lock does not cover a conversion, which replaces the file.
+    let lock = fs::File::create(path.with_extension("lock"))?;
+    lock.try_lock()?;
     match Database::builder().set_cache_size(CACHE_BYTES).set_check_integrity_on_open(true).open(path) {
         Err(DatabaseError::UpgradeRequired(_)) => {
             // If the path is a link, the file must stay on the disk that it leads to.
             let path = path.canonicalize()?;
-            let database = create_database(&path, old_files::read(&path)?)?;
+            let rows = old_files::read(&path)?;
+            let database = create_database(&path, |transaction| rows.write(transaction))?;
             sync_parent(&path)?;
             Ok(database)
         }

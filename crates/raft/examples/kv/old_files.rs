@@ -1,11 +1,9 @@
 //! Reads the files that earlier releases wrote with redb 2.6, without changing them.
 
 use std::cell::Cell;
-use std::fs::File;
-use std::io::Read;
-use std::panic;
 use std::path::Path;
 use std::sync::Once;
+use std::{fs, panic};
 
 use postcard::{from_bytes, to_vec};
 use redb::WriteTransaction;
@@ -27,17 +25,13 @@ thread_local! {
     static IS_READING: Cell<bool> = const { Cell::new(false) };
 }
 
-struct Rows {
+pub(crate) struct Rows {
     state: Vec<(String, Vec<u8>)>,
     log: Vec<(Index, Vec<u8>)>,
 }
 
-/// Returns a function that writes the file's rows in today's format. The file is locked until that has run.
-pub(crate) fn read(path: &Path) -> Result<impl FnOnce(&WriteTransaction) -> Result<(), BoxError>, BoxError> {
-    let mut file = File::open(path)?;
-    file.try_lock()?;
-    let mut bytes = Vec::new();
-    file.read_to_end(&mut bytes)?;
+pub(crate) fn read(path: &Path) -> Result<Rows, BoxError> {
+    let bytes = fs::read(path)?;
     // redb 2.6 panics on some corrupt files, so convert the panic into an error, and do not print it.
     static SILENCE_HOOK: Once = Once::new();
     SILENCE_HOOK.call_once(|| {
@@ -51,11 +45,7 @@ pub(crate) fn read(path: &Path) -> Result<impl FnOnce(&WriteTransaction) -> Resu
     IS_READING.set(true);
     let result = panic::catch_unwind(|| read_rows(bytes));
     IS_READING.set(false);
-    let rows = result.map_err(|_| "the file is damaged")??;
-    Ok(move |transaction: &WriteTransaction| {
-        let _lock = file;
-        write_rows(rows, transaction)
-    })
+    result.map_err(|_| "the file is damaged")?
 }
 
 fn read_rows(mut bytes: Vec<u8>) -> Result<Rows, BoxError> {
@@ -77,17 +67,20 @@ fn read_rows(mut bytes: Vec<u8>) -> Result<Rows, BoxError> {
     Ok(Rows { state: state_rows.collect::<Result<_, _>>()?, log: log_rows.collect::<Result<_, _>>()? })
 }
 
-fn write_rows(rows: Rows, transaction: &WriteTransaction) -> Result<(), BoxError> {
-    let is_format_1 = rows.state.iter().any(|(key, _)| key == FORMAT_1_SNAPSHOT_KEY);
-    let mut state_table = transaction.open_table(STATE_TABLE)?;
-    for (key, bytes) in rows.state {
-        state_table.insert(if key == FORMAT_1_SNAPSHOT_KEY { SNAPSHOT_KEY } else { &key }, bytes)?;
+impl Rows {
+    /// Writes the rows in today's format.
+    pub(crate) fn write(self, transaction: &WriteTransaction) -> Result<(), BoxError> {
+        let is_format_1 = self.state.iter().any(|(key, _)| key == FORMAT_1_SNAPSHOT_KEY);
+        let mut state_table = transaction.open_table(STATE_TABLE)?;
+        for (key, bytes) in self.state {
+            state_table.insert(if key == FORMAT_1_SNAPSHOT_KEY { SNAPSHOT_KEY } else { &key }, bytes)?;
+        }
+        let mut log_table = transaction.open_table(LOG_TABLE)?;
+        for (index, bytes) in self.log {
+            log_table.insert(index, if is_format_1 { convert_entry(bytes)? } else { bytes })?;
+        }
+        Ok(())
     }
-    let mut log_table = transaction.open_table(LOG_TABLE)?;
-    for (index, bytes) in rows.log {
-        log_table.insert(index, if is_format_1 { convert_entry(bytes)? } else { bytes })?;
-    }
-    Ok(())
 }
 
 fn convert_entry(bytes: Vec<u8>) -> Result<Vec<u8>, BoxError> {

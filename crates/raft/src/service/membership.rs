@@ -104,6 +104,12 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
                 "{non_member} is not a member; add it as a learner before you make it a voter"
             )));
         }
+        // Any new configuration ends the founding, so it must not leave a founder unpromoted.
+        let keeps_founder_waiting =
+            self.members().learners.iter().any(|founder| members.learners.contains(founder));
+        if self.is_founding() && keeps_founder_waiting && members != *self.members() {
+            return Err(Error::Busy);
+        }
         // A change that overtook an unconfirmed one would make its answer name members that have been replaced.
         let is_unconfirmed = |change: &StartedChange| !change.is_confirmed && change.members != members;
         if self.pending_change.is_some() || self.driver.membership_changes.iter().any(is_unconfirmed) {

@@ -262,11 +262,12 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
             return Err(Error::NotLeader { hint: None });
         }
         // A session that starts at a stale commit index would count as expired.
-        let since = self.node.commit_index();
         let term = self.node.current_term();
-        if self.node.log().term_at(since) != Some(term) || self.is_founding() {
+        if self.node.log().term_at(self.node.commit_index()) != Some(term) || self.is_founding() {
             return Err(Error::Busy);
         }
+        // A follower that is behind has still heard its leader's commit index.
+        let since = self.node.commit_index().max(self.node.required_log.commit_index);
         // The run and the request would do. The rest keeps sessions apart even if the run's number was not random.
         let request = self.next_request_id();
         let parts =

@@ -126,6 +126,9 @@ fn operator_can_give_up_on_a_founder() {
     assert!(cluster.run_until(10, |cluster| cluster.leaders() == [0]));
     cluster.stop(2);
     cluster.run_for_seconds(3);
+    for learners in [&[1, 2, 3][..], &[1]] {
+        assert!(matches!(cluster.change(0, &[0], learners), Err(Error::Busy)));
+    }
     cluster.change(0, &[0, 1], &[]).unwrap();
     cluster.write(0, b"a").unwrap();
 }

@@ -6,11 +6,11 @@ use std::time::Duration;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use whitewater_raft::service::{
-    BoxError, Builder, Error, Index, MemoryStorage, NodeId, Output, Session, SessionCommand, SessionError,
-    SessionStateMachine, Sessions, SnapshotReader, StateMachine,
+    BoxError, Builder, Error, Index, MemoryStorage, NodeId, Output, Raft, Session, SessionCommand,
+    SessionError, SessionStateMachine, Sessions, SnapshotReader, StateMachine,
 };
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, HEARTBEAT};
 
 /// Counts its commands, and returns the count.
 #[derive(Debug, Default)]
@@ -112,6 +112,20 @@ fn all_nodes_open_distinct_sessions() {
         assert_eq!(Session::from_words(session.to_words()), session);
         assert!(keys.insert(session.to_words()[0]));
     }
+}
+
+#[test]
+fn follower_that_waits_for_a_snapshot_opens_sessions_at_the_leaders_commit_index() {
+    let mut cluster = Cluster::new(|builder| builder.snapshot_every(1));
+    cluster.stop(2);
+    cluster.propose_many(0, 100);
+    cluster.run_for_seconds(3);
+    cluster.call(0, Raft::compact).unwrap();
+    cluster.links.chunk_time = Duration::from_secs(60);
+    cluster.restart(2);
+    cluster.run_for(HEARTBEAT * 3);
+    let [_, since, _] = cluster.call(2, |node, _| node.open_session()).unwrap().to_words();
+    assert!(since == cluster.node(0).status().commit_index && since > cluster.node(2).status().commit_index);
 }
 
 /// Nodes of both releases must get the same state from one log, even if an old client has reused its ID.
