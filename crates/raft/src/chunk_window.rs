@@ -14,7 +14,7 @@ use crate::resends::Resends;
 
 /// A reply to a heartbeat does not say whether that was sent before or after a chunk. Until the round trip is known, the replies
 /// of this many intervals prove nothing.
-const INITIAL_WAIT_INTERVALS: u32 = 2;
+const INITIAL_WAIT_INTERVALS: u32 = 3;
 
 /// A loss may be due to a link that reorders chunks, where a second chunk in flight only makes copies. So this many go alone,
 /// and twice as many as the last time if the loss came as soon as the window grew.
@@ -125,21 +125,29 @@ impl ChunkWindow {
         self.last_delay = delay;
     }
 
-    /// Records that the follower has rejected a heartbeat, and returns true if a copy is due. `max_delay` limits the wait
-    /// until the round trip is confirmed.
-    pub(crate) fn on_rejection(&mut self, now: Time, max_delay: Time) -> bool {
-        let max_delay = if self.is_round_trip_confirmed { Time::MAX } else { max_delay };
+    /// Records that the follower has rejected a heartbeat, and returns true if a copy is due. A round trip that is not confirmed
+    /// is trusted only up to `max_round_trip`.
+    pub(crate) fn on_rejection(&mut self, now: Time, max_round_trip: Time) -> bool {
+        let Some(round_trip) = self.min_round_trip else {
+            self.resends.on_missing();
+            return false;
+        };
+        let elapsed = now.saturating_sub(self.waits_since);
         // Within a round trip and its jitter, the heartbeat may have been sent before the chunk.
-        let delay = self.min_round_trip.map_or(0, |min| min.saturating_add(min / 2).min(max_delay));
-        if now.saturating_sub(self.waits_since) < delay {
+        let is_early = elapsed < round_trip.saturating_add(round_trip / 2);
+        if is_early && (self.is_round_trip_confirmed || elapsed < max_round_trip) {
             return false;
         }
         self.resends.on_missing();
-        let min_wait = if self.min_round_trip.is_some() { self.patience } else { INITIAL_WAIT_INTERVALS };
+        // The first measurement was no outage for as long as the follower kept replying.
+        let min_wait = if is_early { self.last_delay.saturating_mul(2) } else { self.patience };
         self.resends.waited() >= self.resends.backoff().max(min_wait)
     }
 
-    pub(crate) fn on_heartbeat(&mut self) {
+    /// Ends a heartbeat interval, and returns true if a copy of the first chunk is due.
+    pub(crate) fn on_heartbeat(&mut self) -> bool {
         self.resends.on_heartbeat();
+        self.min_round_trip.is_none()
+            && self.resends.waited() >= self.resends.backoff().max(INITIAL_WAIT_INTERVALS)
     }
 }

@@ -125,13 +125,13 @@ impl<C: Clone> Node<C> {
 
     fn send_snapshot_or_heartbeat(&mut self, peer_slot: usize, out: &mut impl Effects<C>) {
         let peer = self.state.voters[peer_slot];
-        self.links[peer_slot].chunks.on_heartbeat();
+        let is_copy_due = self.links[peer_slot].chunks.on_heartbeat();
         if self.snapshot_in_flight_to(peer).is_none() {
             // A transfer to a node that is down would hold on to a snapshot and to entries for nothing.
             if self.is_responsive(peer) {
                 return self.send_snapshot(peer_slot, out);
             }
-        } else if self.feature_rules.heartbeat_repeats_chunk {
+        } else if is_copy_due || self.feature_rules.heartbeat_repeats_chunk {
             self.send_snapshot(peer_slot, out);
         }
         // While probing, the leader takes a rejection of this heartbeat as stale. An acceptance replaces a lost

@@ -95,15 +95,14 @@ fn entries_that_overtook_others_are_resent_once_for_each_acknowledgement() {
 
 #[test]
 fn a_snapshot_is_resent_with_backoff_and_only_to_a_follower_that_replies() {
-    for (replies, expected) in [(true, &[3, 5, 9, 17, 33, 65][..]), (false, &[])] {
+    for (replies, expected) in [(true, &[3, 6, 12, 24, 48][..]), (false, &[])] {
         let mut n1 = leader_that_sends_a_snapshot();
         let resends = Vec::from_iter((1..=70).filter(|heartbeat| {
             n1.node.set_clock(MAX_ELECTION_TIMEOUT + 50 * heartbeat);
-            n1.heartbeat_timeout();
-            assert!(!has_sent_snapshot(&n1));
             if replies {
                 n1.receive(3, append_rejected(1, 21, 1, None));
             }
+            n1.heartbeat_timeout();
             has_sent_snapshot(&n1)
         }));
         assert_eq!(resends, expected);
