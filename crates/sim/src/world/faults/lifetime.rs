@@ -196,7 +196,11 @@ pub(super) fn has_only_idle_links<S: System>(world: &World<S>, fault: Fault) -> 
     let affects_any = |senders: u64| match fault.kind {
         FaultKind::Partition => world.environment.network.adds_cut(fault.id, senders, live_nodes),
         FaultKind::Clog | FaultKind::LinkCut | FaultKind::SlowLinks => fault.nodes & senders != 0,
-        _ => true,
+        FaultKind::Node(_)
+        | FaultKind::Filter(_)
+        | FaultKind::Straggle
+        | FaultKind::SlowDisk
+        | FaultKind::Throttle => true,
     };
     // What a node sent just before its crash is still in flight.
     !affects_any(live_nodes)
@@ -226,7 +230,7 @@ pub(super) fn report_faults_at_start<S: System>(world: &mut World<S>, node: Node
             FaultKind::SlowDisk | FaultKind::Clog | FaultKind::LinkCut | FaultKind::SlowLinks => {
                 active.awaits_start && nodes & node.bit() != 0
             }
-            _ => false,
+            FaultKind::Node(_) | FaultKind::Filter(_) | FaultKind::Straggle | FaultKind::Throttle => false,
         };
         // The recovery check restarts nodes too, and only a standing fault is meant for it.
         if takes_effect && (active.is_standing || environment.now < world.plan.run_for) {
