@@ -27,6 +27,9 @@ pub(crate) struct Client {
     session: Option<Session>,
 }
 
+const HANGS_UP: &str =
+    "hangs up without an answer; it has crashed, or is too old for this request and needs an upgrade";
+
 fn send(address: SocketAddr, frame: &Frame, timeout: Duration) -> io::Result<TcpStream> {
     let stream = wire::connect(address)?;
     stream.set_read_timeout(Some(timeout))?;
@@ -80,7 +83,7 @@ pub(crate) fn recovery_advice(statuses: &[(NodeId, String)]) -> String {
         logs.push((log_end, node, cluster));
     }
     match logs.iter().max() {
-        None => "Start every node that still has its files.".to_owned(),
+        None => "No node that answers has a cluster. If one has existed, start every node that still has its files.".to_owned(),
         Some((.., cluster)) if logs.iter().any(|(.., other)| other != cluster) => {
             "These nodes are in different clusters, so their logs cannot be compared.".to_owned()
         }
@@ -127,6 +130,10 @@ impl Client {
                     )
                 }
                 Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {}
+                Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
+                    may_take_effect = true;
+                    last_refusal.get_or_insert(format!("{address} {HANGS_UP}"));
+                }
                 Ok(Response::OutcomeUnknown(_)) | Err(_) => may_take_effect = true,
             }
             self.next_node = leader.unwrap_or(self.next_node + 1) % self.addresses.len();
@@ -199,25 +206,32 @@ impl Client {
 
     /// Founds a cluster of `founders`, and waits until all of them vote.
     pub(crate) fn init(&mut self, founders: &[NodeId], election_timeout: Duration) -> Result<(), String> {
+        if self.cluster.is_some() {
+            return Err(
+                "a new cluster draws its own ID; leave out `--cluster-id`, here and on the nodes".into()
+            );
+        }
         if let Some(node) = self.find_member() {
             return Err(format!("{node} already belongs to a cluster; use `kv add` to extend it"));
         }
         let first = self.bootstrap(founders)?;
         // A node that has just started listens for two max election timeouts.
         let deadline = Instant::now() + 4 * election_timeout + wire::TIMEOUT / 2;
-        loop {
-            // The read succeeds once the others are being promoted, and the unchanged configuration once they are.
-            match self.call(&Request::CommitIndex) {
-                Ok(_) => return self.call(&Request::Promote(first)).map(drop),
-                Err(_) if Instant::now() >= deadline => {
-                    return Err(format!(
-                        "{first} waits for all founders to run\n{}",
-                        self.describe_each_node().0
-                    ));
-                }
-                Err(_) => {}
+        // The read succeeds once the cluster is founded, and the unchanged configuration once it is committed.
+        while self.call(&Request::CommitIndex).is_err() {
+            if Instant::now() >= deadline {
+                return Err(format!(
+                    "no cluster yet: {first} founds it as soon as all founders run, upgraded and without `--cluster-id`\n{}",
+                    self.describe_each_node().0
+                ));
             }
         }
+        // The cluster may be that of another `kv init`.
+        let is_empty = |address| matches!(inspect(address, Request::LocalStatus), Ok(Response::Ok(None)));
+        if let Some(node) = founders.iter().find(|node| is_empty(self.addresses[usize::from(node.0)])) {
+            return Err(format!("a cluster was founded without {node}; use `kv add` to extend it"));
+        }
+        self.call(&Request::Promote(first)).map(drop)
     }
 
     /// Tells the first of `founders` to found a cluster once all are running and empty. Returns that node.
@@ -226,6 +240,9 @@ impl Client {
         let address = self.addresses[usize::from(first.0)];
         let deadline = Instant::now() + wire::TIMEOUT;
         while let Err(error) = inspect(address, Request::Found(founders.to_vec())) {
+            if error.kind() == io::ErrorKind::UnexpectedEof {
+                return Err(format!("{first} {HANGS_UP}"));
+            }
             if Instant::now() >= deadline {
                 return Err(format!("{first} does not answer at {address} ({error}); start it first"));
             }

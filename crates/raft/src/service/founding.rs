@@ -4,7 +4,7 @@
 //! they are empty too, and until any cluster that has it as a member has had time to contact it. It then leads as the only
 //! voter, with the others as learners, and promotes them once it has admitted them all.
 //!
-//! Until that promotion, the cluster serves no request, because one disk would hold its whole state. That also keeps two
+//! Until that promotion is complete, the cluster serves no request, because one disk would hold its whole state. That also keeps two
 //! clusters from both serving if their nodes were given different founders, and one node is among both.
 
 use core::time::Duration;
@@ -68,8 +68,8 @@ impl Founding {
 }
 
 impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
-    /// Founds a cluster with `founders` as its voters, unless one exists. Call it after every start of every node, with the same
-    /// `founders`. It does nothing on a node that has a cluster, or is no founder.
+    /// Founds a cluster with `founders` as its voters, unless one exists. Call it after every start of every node, and
+    /// give all nodes the same `founders`. It does nothing on a node that has a cluster, or is no founder.
     ///
     /// The founder with the lowest ID founds the cluster once all others have told it that they are empty, and it has run for two
     /// max election timeouts without hearing from a cluster. The cluster serves requests when all founders have joined it.
@@ -113,9 +113,24 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
 
     /// Returns true from the founding of a cluster until its leader appends another configuration.
     #[inline]
-    pub(super) fn is_founding(&self) -> bool {
-        // No other configuration with learners has index 0. This is why no snapshot is taken meanwhile.
+    pub(super) fn awaits_founders(&self) -> bool {
+        // No other configuration with learners has index 0.
         self.node.state().members_since == 0 && !self.members().learners.is_empty()
+    }
+
+    /// Returns true while the cluster cannot survive the loss of its first founder: until the joint configuration that promotes
+    /// the others has ended. No snapshot is taken meanwhile, because it would replace the configuration of index 0.
+    #[inline]
+    pub(super) fn is_founding(&self) -> bool {
+        let follows_first_config = || {
+            let index = self.node.state().members_since.saturating_sub(1);
+            self.node
+                .config_history
+                .configs_in_effect_from(index)
+                .first()
+                .is_some_and(|config| config.index == 0)
+        };
+        self.awaits_founders() || (self.members().outgoing.len() == 1 && follows_first_config())
     }
 
     #[inline]
@@ -123,7 +138,10 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         if let Some(founders) = self.founding.founders {
             self.found_if_safe(founders);
         }
-        if self.is_founding() && self.pending_change.is_none() && self.driver.membership_changes.is_empty() {
+        if self.awaits_founders()
+            && self.pending_change.is_none()
+            && self.driver.membership_changes.is_empty()
+        {
             // This is refused until the node leads and every founder has caught up. Each later step tries again.
             _ = self.node.change_members(self.members().all_nodes(), NodeSet::default(), &mut self.driver);
         }

@@ -107,7 +107,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         // Any new configuration ends the founding, so it must not leave a founder unpromoted.
         let keeps_founder_waiting =
             self.members().learners.iter().any(|founder| members.learners.contains(founder));
-        if self.is_founding() && keeps_founder_waiting && members != *self.members() {
+        if self.awaits_founders() && keeps_founder_waiting && members != *self.members() {
             return Err(Error::Busy);
         }
         // A change that overtook an unconfirmed one would make its answer name members that have been replaced.

@@ -110,7 +110,7 @@ impl fmt::Display for Event {
             }
             Self::AwaitsFounders(founders) => write!(
                 f,
-                "cannot found a cluster without {founders}; every founder must run, and call `bootstrap` with the same founders"
+                "cannot found a cluster without {founders}; every founder must run, and be given the same founders"
             ),
             Self::ClusterExists => {
                 f.write_str("a cluster exists, so this node founds none; waiting to be admitted")

@@ -67,7 +67,8 @@ impl Session {
     /// The session's next request.
     #[must_use]
     pub fn next(self) -> Self {
-        self.with_serial(self.serial.saturating_add(1))
+        // After the last number, a request must be refused as superseded rather than taken for a retry.
+        self.with_serial(self.serial.wrapping_add(1))
     }
 }
 

@@ -46,8 +46,11 @@ fn has_one_cluster(mut random: u64, wipes: bool, configure: fn(Builder) -> Build
         }
         for leader in cluster.leaders() {
             let is_accepted = cluster.call(leader, |node, now| node.propose(now, vec![1])).is_ok();
-            let voter_count = cluster.node(leader).members().voters.len();
-            assert!(!is_accepted || voter_count == 3 || cluster.node(leader).members().learners.is_empty());
+            let members = *cluster.node(leader).members();
+            assert!(
+                !is_accepted || (members.learners.is_empty() && !members.is_joint()),
+                "a write under {members:?}"
+            );
         }
     }
     if !wipes {
@@ -114,6 +117,32 @@ fn cluster_serves_nothing_until_every_founder_has_joined() {
     cluster.restart(2);
     cluster.run_for_seconds(5);
     cluster.write(0, b"a").unwrap();
+}
+
+#[test]
+fn leader_accepts_no_write_while_it_needs_the_first_founder() {
+    for restarts_first_founder in [false, true] {
+        let mut cluster = Cluster::empty(|builder| builder.snapshot_every(1));
+        cluster.links.latency = HEARTBEAT;
+        for id in FOUNDERS {
+            start(&mut cluster, id, Disk::default(), &FOUNDERS);
+        }
+        assert!(cluster.run_until(10, |cluster| cluster.node(0).members().is_joint()));
+        if restarts_first_founder {
+            cluster.restart(0);
+        }
+        let mut refusals = 0;
+        for _ in 0..400 {
+            for leader in cluster.leaders() {
+                let is_joint = cluster.node(leader).members().is_joint();
+                let result = cluster.call(leader, |node, now| node.propose(now, vec![1]));
+                assert_eq!(is_joint, matches!(result, Err(Error::Busy)));
+                refusals += usize::from(is_joint);
+            }
+            cluster.run_for(HEARTBEAT / 2);
+        }
+        assert!(refusals > 0 && !cluster.node(2).state_machine().0.is_empty());
+    }
 }
 
 #[test]
