@@ -39,34 +39,14 @@ fn latency_bound(percent: u8, limit: &str) -> String {
     )
 }
 
-fn broken_cases() -> Vec<Case> {
-    let variants = r#""variants": { "default": {}, "Far away": { "latency": "40ms-60ms" } }"#;
-    let sometimes = r#""expect": [{ "sometimes": "term >= 1000" }]"#;
-    let transfer = r#""timeline": [{ "at": "1s", "do": { "transfer": { "to": "n2" } } }]"#;
-    let never_due = r#""settle": false, "timeline": [{ "at": "1s", "id": "crash", "do": { "crash": { "node": "n1" } } }],
-        "expect": [{ "eventually": "term >= 1000 within 30s of crash" }]"#;
+fn faults_without_effect() -> Vec<Case> {
     vec![
-        in_scenario("variant", format!("{variants}, {}", latency_bound(100, "70ms")), ("variant", "Far away")),
-        in_scenario("sometimes", sometimes.to_owned(), ("expectation", "1000")),
-        in_scenario("rare", format!("{CHAOS}, {sometimes}"), ("expectation", "1000")),
-        in_scenario("bound", format!("{CHAOS}, {}", latency_bound(99, "1ms")), ("expectation", "p99 at most")),
-        in_scenario("never-due", never_due.to_owned(), ("expectation", "1000")),
         in_scenario("idle", format!(r#""timeline": [{{ "at": "500ms", {IDLE_DROP} }}]"#), ("fault", "timeline")),
-        in_scenario(
-            "ruled-out",
-            r#""network": { "in_order": true }, "expect": [{ "sometimes": "duplicate" }]"#.to_owned(),
-            ("expectation", "duplicate"),
-        ),
         in_scenario(
             "no-slower",
             r#""timeline": [{ "at": "1s", "do": { "slow_disk": { "node": "n1", "sync": "0ms" } }, "for": "1s" }]"#
                 .to_owned(),
             ("fault", "timeline"),
-        ),
-        in_scenario(
-            "without-variant",
-            r#""expect": [{ "committed_at_least": 9999 }], "variants": { "a": { "expect": [] } }"#.to_owned(),
-            ("expectation", "9999"),
         ),
         in_scenario(
             "at-the-end",
@@ -84,6 +64,31 @@ fn broken_cases() -> Vec<Case> {
             "idle-chaos",
             format!(r#""chaos": [{{ "every": "300ms", "pick": [{{ {IDLE_DROP} }}] }}]"#),
             ("fault", "chaos"),
+        ),
+    ]
+}
+
+fn broken_cases() -> Vec<Case> {
+    let variants = r#""variants": { "default": {}, "Far away": { "latency": "40ms-60ms" } }"#;
+    let sometimes = r#""expect": [{ "sometimes": "term >= 1000" }]"#;
+    let transfer = r#""timeline": [{ "at": "1s", "do": { "transfer": { "to": "n2" } } }]"#;
+    let never_due = r#""settle": false, "timeline": [{ "at": "1s", "id": "crash", "do": { "crash": { "node": "n1" } } }],
+        "expect": [{ "eventually": "term >= 1000 within 30s of crash" }]"#;
+    let mut cases = vec![
+        in_scenario("variant", format!("{variants}, {}", latency_bound(100, "70ms")), ("variant", "Far away")),
+        in_scenario("sometimes", sometimes.to_owned(), ("expectation", "1000")),
+        in_scenario("rare", format!("{CHAOS}, {sometimes}"), ("expectation", "1000")),
+        in_scenario("bound", format!("{CHAOS}, {}", latency_bound(99, "1ms")), ("expectation", "p99 at most")),
+        in_scenario("never-due", never_due.to_owned(), ("expectation", "1000")),
+        in_scenario(
+            "ruled-out",
+            r#""network": { "in_order": true }, "expect": [{ "sometimes": "duplicate" }]"#.to_owned(),
+            ("expectation", "duplicate"),
+        ),
+        in_scenario(
+            "without-variant",
+            r#""expect": [{ "committed_at_least": 9999 }], "variants": { "a": { "expect": [] } }"#.to_owned(),
+            ("expectation", "9999"),
         ),
         Case {
             prepare: |project| project.replace("whitewater.toml", "'whitewater'", "'noraft'"),
@@ -120,7 +125,9 @@ fn broken_cases() -> Vec<Case> {
                 ("known_failure", "more frequent than recorded"),
             )
         },
-    ]
+    ];
+    cases.extend(faults_without_effect());
+    cases
 }
 
 /// Changes that must not change a result.
