@@ -52,7 +52,9 @@ fn session(key: u64, since: Index) -> Session {
 
 #[test]
 fn retries_return_the_first_result_until_the_session_expires() {
-    let (a, b, c) = (session(1, 0), session(2, 0), session(3, 0));
+    let a = session(1, 0);
+    let b = session(2, 0);
+    let c = session(3, 0);
     let mut sessions = Sessions::new(Counter::default());
     for (index, (request, expected)) in (1..).zip([
         (Some(a), Ok(1)),
