@@ -149,6 +149,10 @@ pub(crate) enum Origin {
     OtherAction,
 }
 
+/// Refers to an action that has begun without an effect, and may have one later.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct IdleAction(usize);
+
 /// A forced timeout in the inbox of its node. Only the step that handles it shows whether it has an effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct QueuedTimeout {
@@ -178,6 +182,8 @@ pub struct ActionReports {
     pub(crate) queued_timeouts: Vec<QueuedTimeout>,
     /// The entries of the timeline whose events wait in the inbox of a node.
     open_waits: Vec<(usize, NodeId, InboxObstacle)>,
+    /// For each [`IdleAction`], its origin, and what it will be counted as unless it has been.
+    idle_actions: Vec<(Origin, Option<Family>)>,
     /// The faults that had an effect.
     pub(crate) faults_by_kind: [u32; Family::COUNT],
 }
@@ -215,6 +221,23 @@ impl ActionReports {
         if let Some(report) = self.of(origin) {
             report.no_effect = None;
         }
+    }
+
+    pub(crate) fn begin_idle(&mut self, origin: Origin, family: Option<Family>) -> IdleAction {
+        self.idle_actions.push((origin, family));
+        IdleAction(self.idle_actions.len() - 1)
+    }
+
+    /// Like [`record_effect`](Self::record_effect), but counts the action only the first time.
+    pub(crate) fn record_late_effect(&mut self, action: IdleAction) {
+        let (origin, family) = &mut self.idle_actions[action.0];
+        let family = family.take();
+        let origin = *origin;
+        self.record_effect(origin, family);
+    }
+
+    pub(crate) fn record_idle_step(&mut self, action: IdleAction, reason: NoEffect) {
+        self.record_no_effect(self.idle_actions[action.0].0, reason);
     }
 
     /// Records what an entry of the timeline waits for on `node`, in place of what it waited for before.

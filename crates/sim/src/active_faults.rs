@@ -4,11 +4,10 @@
 //! The per-event path never reads the list. It reads the flags of processes, disks and links, which
 //! `world::faults::lifetime` updates whenever the list changes.
 
-use crate::action_reports::{ActionReports, Origin};
+use crate::action_reports::{ActionReports, IdleAction, Origin};
 use crate::node::disk::DiskCondition;
 use std::mem::discriminant;
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::family::Family;
 use whitewater_scenario::plan::Interference;
 
 /// What a fault does to a node while it lasts.
@@ -69,14 +68,16 @@ pub(crate) struct ActiveFault {
     /// Whether it is a `kill` or a `stop`.
     pub is_exit: bool,
     pub origin: Origin,
-    /// What it will be counted as, until it has had an effect.
-    pub uncounted_as: Option<Family>,
+    /// Its action, until the fault has had an effect.
+    pub idle_action: Option<IdleAction>,
 }
 
 impl ActiveFault {
     /// Records that the fault has an effect, and counts it the first time.
     pub(crate) fn report_effect(&mut self, reports: &mut ActionReports) {
-        reports.record_effect(self.origin, self.uncounted_as.take());
+        if let Some(action) = self.idle_action.take() {
+            reports.record_late_effect(action);
+        }
     }
 
     /// Records that the fault ends on `nodes`, if the scenario has asked for more.
@@ -88,7 +89,7 @@ impl ActiveFault {
         }
     }
 
-    /// A fault that is part of an action which has been counted already.
+    /// A fault that reports nothing about an action.
     pub(crate) fn part(fault: Fault, end: Option<Nanos>) -> Self {
         Self {
             fault,
@@ -98,7 +99,7 @@ impl ActiveFault {
             awaits_start: false,
             is_exit: false,
             origin: Origin::OtherAction,
-            uncounted_as: None,
+            idle_action: None,
         }
     }
 

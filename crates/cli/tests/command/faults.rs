@@ -113,12 +113,15 @@ fn fault_of_links_has_an_effect_only_while_they_can_carry_messages() {
         r#"partition: { groups: [["n1"], ["n2", "n3"]] }"#,
         r#"clog: { node: "n1" }"#,
         r#"slow_link: { node: "n1", latency: "20ms" }"#,
+        r#"flap: { node: "n1", every: "30ms" }"#,
+        r#"flap: { node: "n1", peer: "n2", every: "30ms" }"#,
+        r#"swizzle: { node: "n1" }"#,
     ];
     let crash = r#"{ at: "1s", do: { crash: { node: "n1" } }, for: "1s" }"#;
     for action in actions {
         for (timing, reason) in [
             (r#"at: "1500ms", for: "200ms""#, Some("the node was down")),
-            (r#"at: "1500ms", for: "1s""#, None),
+            (r#"at: "1500ms", for: "2s""#, None),
             (r#"at: "5s", for: "1s""#, Some("`run_for` ended")),
         ] {
             let fields = format!("timeline: [{crash}, {{ {timing}, do: {{ {action} }} }}]");

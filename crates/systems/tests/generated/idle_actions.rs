@@ -65,6 +65,8 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
                 | Action::Bridge(_)
                 | Action::Ring
                 | Action::Clog(..)
+                | Action::Flap(..)
+                | Action::Swizzle(_)
                 | Action::Traffic(
                     TrafficAction::Links(_) | TrafficAction::Partition(_) | TrafficAction::CutQuorum(_)
                 )

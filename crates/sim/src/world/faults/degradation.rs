@@ -1,11 +1,12 @@
 //! Faults of chosen links, and slow disks.
 
-use crate::action_reports::NoEffect;
+use crate::action_reports::{NoEffect, Origin};
 use crate::active_faults::{Fault, FaultKind};
 use crate::environment::slowdowns::{SlowDisks, SlowLinks};
 use crate::record::periods::{FaultEffect, FaultKey};
 use crate::replica::System;
 use crate::world::World;
+use crate::world::faults::Flap;
 use crate::world::faults::FollowUp;
 use crate::world::faults::applied::Applied;
 use crate::world::faults::lifetime;
@@ -50,16 +51,16 @@ impl<S: System> World<S> {
         nodes: u64,
         duration: Option<Nanos>,
         key: Key,
+        origin: Origin,
     ) -> Option<Applied> {
         let links =
             Links { nodes, peers: self.choose_peers(fault.peer, nodes, key)?, direction: fault.direction };
         match &fault.effect {
             LinkEffect::Cut => self.cut_chosen_links(links, duration),
             LinkEffect::Flap(period) => {
-                let end_time = self.environment.now.saturating_add(duration.unwrap_or(0));
-                // A period of 0 would flap forever without time advancing.
-                self.flap_links(links, (*period).max(1), end_time);
-                Some(self.if_linked())
+                let flap = Flap::begin(&mut self.environment, origin, *period, duration);
+                self.flap_links(links, flap);
+                Some(self.until_first_step(self.environment.now))
             }
             LinkEffect::Slow(slowdown) => {
                 self.log_action(links.action(fault.effect.clone()), duration);
@@ -85,16 +86,14 @@ impl<S: System> World<S> {
         }
     }
 
-    /// Cuts the links for one `period`, and schedules the next cut one period after this one ends.
-    pub(super) fn flap_links(&mut self, links: Links, period: Nanos, end_time: Nanos) {
-        let time_left = end_time.saturating_sub(self.environment.now);
-        if time_left > 0
+    /// Cuts the links for one period, and schedules the next cut one period after this one ends.
+    pub(super) fn flap_links(&mut self, links: Links, flap: Flap) {
+        if let Some(duration) = flap.cut_duration(self.environment.now)
             && self.recovery.is_none()
-            && let Some(Applied { fault: Some(fault), .. }) =
-                self.cut_chosen_links(links, Some(period.min(time_left)))
+            && let Some(step) = self.cut_chosen_links(links, Some(duration))
         {
-            lifetime::begin_part(self, fault, period.min(time_left));
-            self.schedule_follow_up(period.saturating_mul(2), FollowUp::FlapLinks(links, period, end_time));
+            lifetime::begin_step(self, flap.action, step, duration);
+            self.schedule_follow_up(flap.period.saturating_mul(2), FollowUp::FlapLinks(links, flap));
         }
     }
 

@@ -1,6 +1,6 @@
 //! Begins and ends faults, and keeps the nodes and links in step with the [list](crate::active_faults) of active ones.
 
-use crate::action_reports::NoEffect;
+use crate::action_reports::{IdleAction, NoEffect};
 use crate::active_faults::{ActiveFault, Fault, FaultKind, NodeFault};
 use crate::environment::Environment;
 use crate::node::disk::DiskCondition;
@@ -10,6 +10,7 @@ use crate::record::trace::{RecordDetail, RecordKind};
 use crate::replica::System;
 use crate::world::World;
 use crate::world::faults::FollowUp;
+use crate::world::faults::applied::Applied;
 use crate::world::scene::ClusterState;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::Interference;
@@ -29,9 +30,28 @@ pub(crate) fn begin<S: System>(world: &mut World<S>, active: ActiveFault) {
     }
 }
 
-/// Like [`begin`], for one step of a `flap` or a `swizzle`.
-pub(super) fn begin_part<S: System>(world: &mut World<S>, fault: Fault, duration: Nanos) {
-    begin(world, ActiveFault::part(fault, Some(world.environment.now.saturating_add(duration))));
+/// Like [`begin`], for one step of a `flap` or a `swizzle`. Such an action has an effect if any of its steps has.
+pub(super) fn begin_step<S: System>(
+    world: &mut World<S>,
+    action: IdleAction,
+    step: Applied,
+    duration: Nanos,
+) {
+    let fault = step.fault.expect("a step lasts");
+    let now = world.environment.now;
+    let step = step
+        .unless(now >= world.plan.run_for, NoEffect::TooLate)
+        .unless(has_only_idle_links(world, fault), NoEffect::NodeDown);
+    match step.no_effect {
+        None => world.environment.action_reports.record_late_effect(action),
+        Some(reason) => world.environment.action_reports.record_idle_step(action, reason),
+    }
+    let active = ActiveFault {
+        awaits_start: step.no_effect == Some(NoEffect::NodeDown),
+        idle_action: step.no_effect.map(|_| action),
+        ..ActiveFault::part(fault, Some(now.saturating_add(duration)))
+    };
+    begin(world, active);
 }
 
 /// Ends a fault whose time is over, unless a repair or the recovery check has ended it.
@@ -223,7 +243,7 @@ pub(super) fn report_faults_at_start<S: System>(world: &mut World<S>, node: Node
             report(active);
         }
     }
-    for active in world.faults.iter_mut().filter(|active| active.uncounted_as.is_some()) {
+    for active in world.faults.iter_mut().filter(|active| active.idle_action.is_some()) {
         let Fault { id, kind, nodes } = active.fault;
         let takes_effect = match kind {
             FaultKind::Partition => environment.network.adds_cut(id, live_nodes, live_nodes),
@@ -274,7 +294,7 @@ pub(crate) fn end_where<S: System>(
     }
     // A partition that has only repeated another may now cut links by itself.
     for other in world.faults.iter_mut().filter(|other| other.fault.kind == FaultKind::Partition) {
-        if other.uncounted_as.is_some()
+        if other.idle_action.is_some()
             && other.outlasts(environment.now)
             && (other.is_standing || environment.now < world.plan.run_for)
             && environment.network.adds_cut(other.fault.id, live_nodes, live_nodes)
@@ -332,7 +352,7 @@ fn conclude(environment: &mut Environment, active: &mut ActiveFault) {
             }
         }
     }
-    if active.uncounted_as.is_some()
+    if active.idle_action.is_some()
         && let Some(fault_log) = &mut environment.trace.fault_log
     {
         fault_log.discard(FaultKey::Id(id));

@@ -19,8 +19,9 @@ pub(crate) mod targets;
 pub(crate) mod timeline;
 pub(crate) mod traffic;
 
-use crate::action_reports::{InboxObstacle, NoEffect, Origin};
+use crate::action_reports::{IdleAction, InboxObstacle, NoEffect, Origin};
 use crate::active_faults::{ActiveFault, Fault, FaultKind, NodeFault};
+use crate::environment::Environment;
 use crate::net::network::{
     bridge_reachability, isolation_reachability, partition_reachability, ring_reachability,
 };
@@ -50,20 +51,44 @@ pub(crate) enum FollowUp {
     /// End a fault whose time is over.
     End(Fault),
     /// Start to hold back the node's messages for the given duration.
-    StallLinks(NodeId, Nanos),
-    /// Continue a flapping partition. The fields are the nodes to isolate, the length of each isolated
-    /// and each connected period, and the time at which flapping ends.
-    ContinueFlapping(u64, Nanos, Nanos),
+    StallLinks(IdleAction, NodeId, Nanos),
+    /// Isolate these nodes again.
+    ContinueFlapping(u64, Flap),
     /// Retry the membership change with this ID, unless the change has committed.
     RetryMembershipChange(u32),
     /// Deliver the message stored in this slot of the message pool, even if its link is stalled.
     DeliverMessage(u32),
     /// Crash the nodes that still run with outdated disks.
     StopOutdatedNodes,
-    /// Cut the links again. The other fields are as for `ContinueFlapping`.
-    FlapLinks(Links, Nanos, Nanos),
+    /// Cut the links again.
+    FlapLinks(Links, Flap),
     /// See whether this incarnation of a stopping leader may exit, as it does at the given time anyway.
     PollTransfer(NodeId, u32, Nanos),
+}
+
+/// The rhythm of a `flap`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Flap {
+    action: IdleAction,
+    /// The length of each cut, and of the time between two cuts.
+    period: Nanos,
+    end: Nanos,
+}
+
+impl Flap {
+    fn begin(environment: &mut Environment, origin: Origin, period: Nanos, duration: Option<Nanos>) -> Self {
+        Self {
+            action: environment.action_reports.begin_idle(origin, Some(Family::Flap)),
+            // A period of 0 would flap forever without time advancing.
+            period: period.max(1),
+            end: environment.now.saturating_add(duration.unwrap_or(0)),
+        }
+    }
+
+    /// The length of a cut that begins at `now`, or `None` if the flapping is over.
+    fn cut_duration(self, now: Nanos) -> Option<Nanos> {
+        (now < self.end).then(|| self.period.min(self.end - now))
+    }
 }
 
 impl<S: System> World<S> {
@@ -85,9 +110,8 @@ impl<S: System> World<S> {
             if matches!(origin, Origin::Timeline(_)) { self.inbox_waits(action, nodes) } else { Vec::new() };
         let is_standing = matches!(origin, Origin::Timeline(index) if self.plan.timeline[index].standing);
         let applied = self.apply_action(action, nodes, duration, key, origin)?;
-        let is_undone_by_recovery = !is_standing
-            && (action.fault_kind() == Some(Family::Flap)
-                || applied.fault.is_some_and(|fault| fault.kind.ends_with_run_for()));
+        let is_undone_by_recovery =
+            !is_standing && applied.fault.is_some_and(|fault| fault.kind.ends_with_run_for());
         let applied = applied
             .unless(is_undone_by_recovery && self.environment.now >= self.plan.run_for, NoEffect::TooLate)
             .unless(
@@ -125,7 +149,9 @@ impl<S: System> World<S> {
                 awaits_start: applied.no_effect == Some(NoEffect::NodeDown),
                 is_exit: matches!(action, Action::Traffic(TrafficAction::Kill(_) | TrafficAction::Stop(_))),
                 origin,
-                uncounted_as: applied.no_effect.and(family),
+                idle_action: applied
+                    .no_effect
+                    .map(|_| self.environment.action_reports.begin_idle(origin, family)),
                 ..ActiveFault::part(fault, duration.map(|duration| now.saturating_add(duration)))
             };
             lifetime::begin(self, active);
@@ -185,7 +211,7 @@ impl<S: System> World<S> {
             FaultKind::Throttle => Some("throttle"),
             FaultKind::Node(_) | FaultKind::Partition | FaultKind::LinkCut | FaultKind::SlowDisk => None,
         }));
-        let is_flapping = |follow_up: &FollowUp| matches!(*follow_up, FollowUp::ContinueFlapping(.., end) | FollowUp::FlapLinks(.., end) if end > now);
+        let is_flapping = |follow_up: &FollowUp| matches!(*follow_up, FollowUp::ContinueFlapping(_, flap) | FollowUp::FlapLinks(_, flap) if flap.end > now);
         names.extend(self.nemesis.follow_ups.iter().any(is_flapping).then_some("flap"));
         names.sort_unstable();
         names.dedup();
@@ -203,14 +229,12 @@ impl<S: System> World<S> {
     pub(crate) fn run_follow_up(&mut self, follow_up_index: u32) {
         match self.nemesis.follow_ups[follow_up_index as usize] {
             FollowUp::End(fault) => lifetime::expire(self, fault),
-            FollowUp::StallLinks(node, duration) => self.stall_node_links(node, duration),
-            FollowUp::ContinueFlapping(nodes, period, end_time) => {
-                self.isolate_periodically(nodes, period, end_time)
-            }
+            FollowUp::StallLinks(action, node, duration) => self.stall_node_links(action, node, duration),
+            FollowUp::ContinueFlapping(nodes, flap) => self.isolate_periodically(nodes, flap),
             FollowUp::RetryMembershipChange(change_id) => self.retry_membership_change(change_id),
             FollowUp::DeliverMessage(message_slot) => self.deliver_ignoring_clog(message_slot),
             FollowUp::StopOutdatedNodes => self.stop_outdated_nodes(),
-            FollowUp::FlapLinks(links, period, end_time) => self.flap_links(links, period, end_time),
+            FollowUp::FlapLinks(links, flap) => self.flap_links(links, flap),
             FollowUp::PollTransfer(node, incarnation, deadline) => {
                 self.poll_transfer(node, incarnation, deadline)
             }
@@ -286,14 +310,14 @@ impl<S: System> World<S> {
                 Applied { fault: Some(self.stall_links(nodes, *direction)), ..self.if_linked() }
             }
             Action::Swizzle(_) => {
-                let first_start = self.clog_random_subset(nodes, duration.unwrap_or(0), key);
-                self.if_linked().unless(first_start >= self.plan.run_for, NoEffect::TooLate)
+                let swizzle = self.environment.action_reports.begin_idle(origin, action.fault_kind());
+                let first_start = self.clog_random_subset(swizzle, nodes, duration.unwrap_or(0), key);
+                self.until_first_step(first_start)
             }
             Action::Flap(_, period) => {
-                let end_time = self.environment.now.saturating_add(duration.unwrap_or(0));
-                // A period of 0 would flap forever without time advancing.
-                self.isolate_periodically(nodes, (*period).max(1), end_time);
-                self.if_linked()
+                let flap = Flap::begin(&mut self.environment, origin, *period, duration);
+                self.isolate_periodically(nodes, flap);
+                self.until_first_step(self.environment.now)
             }
             Action::StallDisk(_) => self.impose(NodeFault::DiskStall, nodes),
             Action::FailDisk(_) => self.impose(NodeFault::DiskErrors(DiskCondition::Failing), nodes),
@@ -320,7 +344,7 @@ impl<S: System> World<S> {
             Action::Administer(recipient, request) => {
                 self.perform_admin_request(nodes, *recipient, request, key)?
             }
-            Action::Traffic(fault) => self.apply_traffic_action(fault, nodes, duration, key)?,
+            Action::Traffic(fault) => self.apply_traffic_action(fault, nodes, duration, key, origin)?,
             Action::Nothing => Applied::DONE,
         })
     }
@@ -382,6 +406,13 @@ impl<S: System> World<S> {
     /// The result of a fault of a node's links.
     fn if_linked(&self) -> Applied {
         Applied::DONE.unless(self.plan.nodes == 1, NoEffect::NoLink)
+    }
+
+    /// The result of an action whose steps, from `first_start` on, [report](lifetime::begin_step) its effect.
+    fn until_first_step(&self, first_start: Nanos) -> Applied {
+        self.if_linked()
+            .unless(first_start >= self.plan.run_for, NoEffect::TooLate)
+            .unless(true, NoEffect::NoTarget)
     }
 
     fn intercept(&mut self, filter: MessageFilter, interference: Interference) -> Applied {
@@ -474,19 +505,19 @@ impl<S: System> World<S> {
         fault
     }
 
-    fn stall_node_links(&mut self, node: NodeId, duration: Nanos) {
+    fn stall_node_links(&mut self, action: IdleAction, node: NodeId, duration: Nanos) {
         // Random link stalls are scheduled in advance. Skip any that is due after recovery has begun.
         if self.recovery.is_none() {
             let fault = self.stall_links(node.bit(), Direction::Both);
             self.log_action(Action::Clog(Target::node(node), Direction::Both), Some(duration));
-            lifetime::begin_part(self, fault, duration);
+            lifetime::begin_step(self, action, Applied { fault: Some(fault), ..self.if_linked() }, duration);
         }
     }
 
     /// Stalls the links of about half of `nodes`, and of at least one. Each stall starts at a random
     /// time in the first half of `duration` and ends at a random time in the second half, so the stalls
     /// start and end in independent orders. Returns when the first one starts.
-    fn clog_random_subset(&mut self, nodes: u64, duration: Nanos, key: Key) -> Nanos {
+    fn clog_random_subset(&mut self, action: IdleAction, nodes: u64, duration: Nanos, key: Key) -> Nanos {
         let half_duration = duration / 2;
         let target_nodes: Vec<NodeId> = self.nodes().filter(|node| nodes & node.bit() != 0).collect();
         let last_position = target_nodes.len() - 1;
@@ -497,30 +528,22 @@ impl<S: System> World<S> {
             if key.draw(0) & 1 == 1 || i == last_position && first_start == Nanos::MAX {
                 let start = uniform_between(key.draw(1), 0, half_duration);
                 let end = uniform_between(key.draw(2), half_duration, duration);
-                self.schedule_follow_up(start, FollowUp::StallLinks(node, end - start));
+                self.schedule_follow_up(start, FollowUp::StallLinks(action, node, end - start));
                 first_start = first_start.min(start);
             }
         }
         self.environment.now.saturating_add(first_start)
     }
 
-    /// Isolates `nodes` for one `period`, and schedules the next isolation one period after this one
-    /// ends.
-    fn isolate_periodically(&mut self, nodes: u64, period: Nanos, end_time: Nanos) {
-        let now = self.environment.now;
-        if now >= end_time || self.recovery.is_some() {
-            return;
-        }
-        if let Some(Applied { fault: Some(fault), .. }) = self.isolate(nodes, Direction::Both) {
-            self.log_action(
-                Action::Isolate(Target::Nodes(nodes), Direction::Both),
-                Some(period.min(end_time - now)),
-            );
-            lifetime::begin_part(self, fault, period.min(end_time - now));
-            self.schedule_follow_up(
-                period.saturating_mul(2),
-                FollowUp::ContinueFlapping(nodes, period, end_time),
-            );
+    /// Isolates `nodes` for one period, and schedules the next isolation one period after this one ends.
+    fn isolate_periodically(&mut self, nodes: u64, flap: Flap) {
+        if let Some(duration) = flap.cut_duration(self.environment.now)
+            && self.recovery.is_none()
+            && let Some(step) = self.isolate(nodes, Direction::Both)
+        {
+            self.log_action(Action::Isolate(Target::Nodes(nodes), Direction::Both), Some(duration));
+            lifetime::begin_step(self, flap.action, step, duration);
+            self.schedule_follow_up(flap.period.saturating_mul(2), FollowUp::ContinueFlapping(nodes, flap));
         }
     }
 

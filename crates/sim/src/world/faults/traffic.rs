@@ -1,7 +1,7 @@
 //! Scenario actions that delay, drop, deliver or partition messages between nodes. The senders and
 //! receivers are chosen by role or at random.
 
-use crate::action_reports::NoEffect;
+use crate::action_reports::{NoEffect, Origin};
 use crate::active_faults::{Fault, FaultKind};
 use crate::capacity::ActiveThrottle;
 use crate::environment::node_messages::Envelope;
@@ -45,6 +45,7 @@ impl<S: System> World<S> {
         nodes: u64,
         duration: Option<Nanos>,
         key: Key,
+        origin: Origin,
     ) -> Option<Applied> {
         match action {
             TrafficAction::Halve => self.partition_in_half(duration, key),
@@ -100,7 +101,7 @@ impl<S: System> World<S> {
                 duration,
             ),
             TrafficAction::Throttle(throttle) => self.start_throttle(*throttle, nodes, duration, key),
-            TrafficAction::Links(fault) => self.start_link_fault(fault, nodes, duration, key),
+            TrafficAction::Links(fault) => self.start_link_fault(fault, nodes, duration, key, origin),
             TrafficAction::SlowDisk(_, latency) => Some(self.slow_down_disks(nodes, latency, duration)),
             TrafficAction::Stop(_) => Some(self.stop(nodes, duration, key)),
             TrafficAction::Kill(_) => Some(self.kill(nodes, duration)),
