@@ -177,9 +177,14 @@ impl<C> FollowerView<'_, C> {
         if !(progress.match_index..progress.next_index).contains(&prev_log_index) {
             return Rejection::Ignored;
         }
-        // Jitter lets a heartbeat overtake the message before it, and going back would repeat all later ones too.
+        // Jitter lets a heartbeat overtake the message before it, and going back would repeat all later ones too. On an ordered
+        // link, the rejection proves a loss, and asking again would only delay the repair.
         let is_first = !mem::replace(&mut link.has_rejected, true);
-        if is_first && prev_log_index <= link.last_asked && prev_log_index < progress.prev_log_index() {
+        if link.has_reordered
+            && is_first
+            && prev_log_index <= link.last_asked
+            && prev_log_index < progress.prev_log_index()
+        {
             return Rejection::Unconfirmed;
         }
         if prev_log_index == progress.prev_log_index() || prev_log_index == link.last_asked {

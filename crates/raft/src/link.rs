@@ -28,6 +28,8 @@ pub(crate) struct Link {
     pub(crate) has_rewound: bool,
     /// Whether the follower has rejected a request since matchIndex last rose.
     pub(crate) has_rejected: bool,
+    /// Whether entries have ever arrived after the follower rejected a later request, and before their copy.
+    pub(crate) has_reordered: bool,
     /// Whether the follower has rejected entries that the leader has not resent, because the link is slow.
     pub(crate) has_dropped_entries: bool,
     /// The acknowledgements since the link was found slow, or since the follower last dropped entries there.
@@ -54,6 +56,7 @@ impl Link {
         // A copy would be acknowledged to its end. So missing entries that end sooner came in an earlier message.
         let is_before_copy =
             self.copy_end.is_some_and(|end| (self.first_missing..end).contains(&match_index));
+        self.has_reordered |= is_before_copy;
         self.entries.on_progress(is_before_copy);
         self.copy_end.take_if(|end| *end <= match_index);
     }

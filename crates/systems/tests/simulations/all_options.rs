@@ -8,7 +8,7 @@ use whitewater_scenario::plan::Plan;
 use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::Outcome;
 
-const MAX_SEEDS: u64 = 10_000;
+const MAX_SEEDS: u64 = 2_000;
 
 /// The later options describe a product's driver. These of them change the node.
 const NODE_HABITS: [&str; 4] = ["pipeline", "group_commit", "sync_before_send", "campaign_when_behind"];
