@@ -69,6 +69,8 @@ fn retries_return_the_first_result_until_the_session_expires() {
         (Some(a.next()), Ok(3)),
         (Some(session(4, 11)), Err(SessionError::FromTheFuture)),
         (Some(session(5, 11)), Ok(6)),
+        (Some(session(5, 11).with_serial(u64::MAX)), Ok(7)),
+        (Some(session(5, 11).with_serial(u64::MAX).next()), Err(SessionError::Superseded)),
     ]) {
         assert_eq!(sessions.apply(index, &SessionCommand::new(request, ())), expected, "index {index}");
     }
