@@ -1,6 +1,5 @@
 //! Removes the faults that a correct Raft need not survive.
 
-use whitewater_scenario::internal::{chaos_actions, timeline_actions};
 use whitewater_scenario::plan::{Action, CrashMode, Plan};
 
 const MILLION: u64 = 1_000_000;
@@ -38,9 +37,8 @@ fn with_safe_leases(plan: &Plan) -> Plan {
     let drift_ppm = u64::from(plan.clock.drift_ppm);
     let mut slowest_rate = MILLION.saturating_sub(drift_ppm);
     let mut fastest_rate = MILLION + drift_ppm;
-    let random_actions =
-        chaos_actions(plan).filter(|(choice, _)| choice.weight > 0).map(|(_, action)| action);
-    for action in timeline_actions(plan).map(|entry| entry.action).chain(random_actions) {
+    let choices = plan.chaos.iter().flat_map(|chaos| &chaos.pick).filter(|choice| choice.weight > 0);
+    for action in plan.timeline.iter().map(|entry| &entry.act).chain(choices.map(|choice| &choice.act)) {
         if let Action::Drift(_, rate) = *action {
             slowest_rate = slowest_rate.min(rate.into());
             fastest_rate = fastest_rate.max(rate.into());
@@ -61,13 +59,9 @@ pub(crate) fn without_jumps(plan: &Plan) -> Plan {
 
 fn without_actions(plan: &Plan, is_removed: impl Fn(&Action) -> bool) -> Plan {
     let mut restricted = plan.clone();
-    let removed_entries = Vec::from_iter(timeline_actions(plan).filter(|entry| is_removed(entry.action)));
-    for entry in removed_entries.iter().rev() {
-        restricted.timeline.remove(entry.index);
-    }
-    let choices = restricted.chaos.iter_mut().flat_map(|rule| &mut rule.pick);
-    for (choice, (_, action)) in choices.zip(chaos_actions(plan)) {
-        if is_removed(action) {
+    restricted.timeline.retain(|entry| !is_removed(&entry.act));
+    for choice in restricted.chaos.iter_mut().flat_map(|rule| &mut rule.pick) {
+        if is_removed(&choice.act) {
             choice.weight = 0;
         }
     }

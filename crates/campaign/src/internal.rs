@@ -21,11 +21,10 @@ use crate::recording::Recording;
 use crate::runner::fuzz::CauseCounts;
 use crate::runner::run::{RunEvent, RunOptions, RunOrder, run_batches};
 use crate::summary::Summary;
-use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::internal::MeasureBound;
+use whitewater_scenario::measure::MeasureBound;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::RunDetails;
 use whitewater_sim::internal::{CapacitySample, ExpectationKind, Periods};
@@ -70,12 +69,6 @@ pub fn set_action_effects(counts: &mut CauseCounts, scenario: &Scenario, effects
 #[must_use]
 pub fn undecided_runs(summary: &Summary) -> u64 {
     summary.runs_failing_expectation(ExpectationKind::SearchFinishes)
-}
-
-/// The bounds that apply to all runs together, by the position of their expectation.
-#[must_use]
-pub fn pooled_bounds(summary: &Summary) -> BTreeMap<usize, MeasureBound> {
-    summary.pooled_bounds()
 }
 
 /// The keys of the expectations that fail the scenario although no run has failed because of them. A bound comes with its

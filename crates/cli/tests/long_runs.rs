@@ -8,14 +8,15 @@ use allocation_counter::measure;
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::batch::{Batch, Overrides};
-use whitewater_campaign::debug::{Debugger, Input};
+use whitewater_campaign::debug::Debugger;
+use whitewater_campaign::debug::command::Command;
 use whitewater_campaign::internal::{RecordedDetail, record_lean, record_window, run_in_rounds};
 use whitewater_campaign::recording::record;
 use whitewater_campaign::run::{RunEvent, RunOptions};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::why::{Explanation, explain};
 use whitewater_check::types::NodeId;
-use whitewater_report::debugger::response;
+use whitewater_report::debugger::format_response;
 use whitewater_report::html::recorded::RecordedRun;
 use whitewater_report::html::run_page;
 use whitewater_report::internal::{RunOutput, record_for};
@@ -61,9 +62,9 @@ fn lean_run(subject: Subject) -> RecordedRun {
 }
 
 fn execute(debugger: &mut Debugger, line: &str) -> String {
-    let input = Input::parse(line, debugger.plan().nodes).unwrap().unwrap();
-    let reply = debugger.execute(&input);
-    response(debugger, &input, &reply).to_string()
+    let input = Command::parse(line, debugger.plan().nodes).unwrap().unwrap();
+    let reply = debugger.dispatch(&input);
+    format_response(debugger, &reply).to_string()
 }
 
 #[test]

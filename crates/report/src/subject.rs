@@ -8,8 +8,7 @@ use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_check::exemptions::ExemptionSource;
 use whitewater_components::internal::kinds;
-use whitewater_scenario::internal::ScenarioExt;
-use whitewater_scenario::internal::{VARIANT_PATH, described_timeline};
+use whitewater_scenario::internal::{ScenarioExt, VARIANT_PATH};
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, TimelineEntry};
 use whitewater_scenario::scenario::{Scenario, is_terminal_control};
 
@@ -252,7 +251,7 @@ impl Subject {
     /// Returns the scenario's timeline of scheduled actions for `seed`.
     #[must_use]
     pub fn timeline(&self, seed: u64) -> Vec<TimelineEntry> {
-        described_timeline(&self.scenario.plan(seed))
+        self.scenario.plan(seed).timeline
     }
 
     /// Returns the `--waive`, `--known-failure` and `--no-known-failures` flags that the user gave. Each

@@ -2,27 +2,9 @@
 
 pub use crate::advice::{MESSAGE_TRIGGER, find_markdown_fence, shared_timer_help};
 pub use crate::bytes::format_bytes;
-pub use crate::file::condition::ALWAYS_TRUE;
 pub use crate::file::expect::parse_measure_value;
 pub use crate::file::short_names::{KNOWN_OPTIONS, section_of};
-pub use crate::model::action::degradation::{LinkEffect, LinkFault, Slowdown};
-pub use crate::model::action::message_trigger::{MessageStage, MessageTrigger};
-pub use crate::model::action::node_names::{NodeNames, NodeReference, TargetField};
-pub use crate::model::action::traffic::ClientMessage;
-pub use crate::model::annotations::{
-    DecodedAction, DecodedEntry, PlanSettings, action_of, allows_stale_reads, capacity_of, chaos_actions,
-    client_settings_of, composes_faults, described_timeline, has_partial_writes, measures_something,
-    message_trigger_of, node_names_of, restart_options_mut, timeline_actions, timeline_entries,
-};
-pub use crate::model::capacity::{CapacityMeasure, CapacityPlan};
-pub use crate::model::claims::{Claim, claims_of, retain_claims};
-pub use crate::model::client_settings::{ClientRetries, ClientSettings, DEFAULT_CLIENT_TIMEOUT};
 pub use crate::model::disruption::{DISRUPTION_OPTION, members_imply_check_quorum};
-pub use crate::model::geography::{ClientPlace, Geography};
-pub use crate::model::measure::catalog::{
-    MeasureBound, MeasureDetails, MeasureName, Measurements, Quantity, RunMeasure, RunValue, Statistic,
-};
-pub use crate::model::measure::landmarks::{LimitCount, landmarks_of, track_bound, with_landmarks};
 pub use crate::predicate::parse::join_with_or;
 pub use crate::scenario::digest::{add_source_digest, source_digest, with_source};
 pub use crate::scenario::from_plan::from_plan;
@@ -35,13 +17,13 @@ use crate::file::expect::Expectation;
 use crate::file::experiments;
 use crate::file::message::RaftMessageKind;
 use crate::file::preset::Preset;
+use crate::model::measure::Measure;
 use crate::model::per_node::split_node_prefix;
-use crate::model::plan::{Plan, SystemConfig};
-use crate::predicate::Condition;
+use crate::model::plan::{Claim, ClientRetries, Plan, SystemConfig};
 use crate::scenario::{Diagnostic, Scenario};
 use crate::syntax::setting::Setting;
 use whitewater_check::observe::Kind;
-use whitewater_check::types::{Nanos, NodeId};
+use whitewater_check::types::NodeId;
 
 /// The name of a message as a filter's `kind` takes it.
 #[must_use]
@@ -80,8 +62,6 @@ pub trait ScenarioExt {
     fn variants(&self) -> &[String];
     /// Whether an override set an option of the system by its short name.
     fn has_short_options(&self) -> bool;
-    /// The expectations of `plan`, which is one of this scenario's, in the file's order.
-    fn claims(&self, plan: &Plan) -> Vec<Claim>;
     /// The expectations of the file that its plans lack, because ordered connections rule them out.
     fn ruled_out_claims(&self) -> Vec<Claim>;
     /// The path of an action in the file, such as `timeline[2]` or `timeline[0].do[1]`.
@@ -89,7 +69,7 @@ pub trait ScenarioExt {
     /// How the clients look for the leader.
     fn client_retries(&self) -> ClientRetries;
     /// Records these measures too. The scenario's text stays as it is.
-    fn add_measures(&mut self, measures: &[MeasureName]);
+    fn add_measures(&mut self, measures: &[Measure]);
 }
 
 impl ScenarioExt for Scenario {
@@ -101,17 +81,13 @@ impl ScenarioExt for Scenario {
         self.has_short_options
     }
 
-    fn claims(&self, plan: &Plan) -> Vec<Claim> {
-        // A plan drops the expectations that its network rules out.
-        let planned = Vec::from_iter(claims_of(plan));
-        self.file.expect.iter().map(Expectation::claim).filter(|claim| planned.contains(claim)).collect()
-    }
-
     fn ruled_out_claims(&self) -> Vec<Claim> {
-        let is_ruled_out = |expectation: &&Expectation| {
-            expectation.resolve().is_some_and(|resolved| !self.file.network.can_meet_expectation(&resolved))
-        };
-        self.file.expect.iter().filter(is_ruled_out).map(Expectation::claim).collect()
+        self.file
+            .expect
+            .iter()
+            .map(Expectation::claim)
+            .filter(|claim| !self.file.network.can_meet(claim))
+            .collect()
     }
 
     fn path_of_action(&self, action_index: usize) -> String {
@@ -125,40 +101,10 @@ impl ScenarioExt for Scenario {
         self.file.retries()
     }
 
-    fn add_measures(&mut self, measures: &[MeasureName]) {
+    fn add_measures(&mut self, measures: &[Measure]) {
         self.file.measure.retain(|measure| !measures.contains(measure));
         self.file.measure.extend(measures);
     }
-}
-
-/// Returns true if the condition skips the term or the log of a node that is down, and so may hide that it lags.
-#[must_use]
-pub fn reads_terms_or_logs(condition: &Condition) -> bool {
-    condition.reads_terms_or_logs()
-}
-
-/// Returns true if the condition is about the configuration, or about the progress of a request.
-#[must_use]
-pub fn reads_members_or_requests(condition: &Condition) -> bool {
-    condition.reads_members_or_requests()
-}
-
-/// The condition that holds whenever `condition` is false. Neither holds while it depends on a name that no node has yet.
-#[must_use]
-pub fn negation_of(condition: &Condition) -> Condition {
-    condition.negation()
-}
-
-/// For `PREDICATE within LIMIT of ID`: the predicate, the limit and the ID.
-#[must_use]
-pub fn deadline_of(condition: &Condition) -> Option<(Condition, Nanos, &str)> {
-    condition.deadline().map(|(id, limit)| (condition.without_deadline(), limit, id))
-}
-
-/// The names from `as` that the condition mentions.
-#[must_use]
-pub fn names_in(condition: &Condition) -> Vec<&str> {
-    condition.node_names()
 }
 
 /// Like [`Setting::parse`], for the argument of `flag`, which all errors in it then name.

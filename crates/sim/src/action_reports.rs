@@ -201,7 +201,7 @@ impl ActionReports {
             let is_disabled = rule.pick.iter().all(|choice| choice.weight == 0);
             report(if is_disabled { NoEffect::Disabled } else { NoEffect::NeverDue })
         });
-        let timeline = plan.actions().map(|_| report(NoEffect::NeverDue));
+        let timeline = plan.timeline.iter().map(|_| report(NoEffect::NeverDue));
         Self { timeline: timeline.collect(), chaos: chaos.collect(), ..Self::default() }
     }
 

@@ -3,8 +3,7 @@
 use std::collections::VecDeque;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Nanos, NodeId, Term};
-use whitewater_scenario::internal::{ClientMessage, MessageStage};
-use whitewater_scenario::plan::{Endpoint, MessageSelector};
+use whitewater_scenario::plan::{ClientMessage, Endpoint, MessageSelector, MessageStage};
 
 /// A message, as far as a filter can tell it from others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

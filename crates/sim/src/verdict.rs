@@ -16,7 +16,7 @@ use whitewater_check::markers::Markers;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::family::Family;
-use whitewater_scenario::measure::{Histogram, Measure};
+use whitewater_scenario::measure::Measurements;
 use whitewater_scenario::plan::Quantifier;
 
 /// The result of running one scenario with one seed on one system.
@@ -60,7 +60,7 @@ pub struct Verdict {
     /// How often each noteworthy situation, such as a lost write, occurred in the run.
     pub markers: Markers,
     /// The metrics that the scenario requests, each with a histogram of its samples.
-    pub measures: Vec<(Measure, Histogram)>,
+    pub measures: Measurements,
     /// The outcome of the recovery phase.
     pub settling: RecoveryOutcome,
     /// The liveness violation, if the cluster stalled in the recovery phase.
@@ -178,8 +178,7 @@ impl ExpectationResult {
             ExpectationKind::Condition(Quantifier::Eventually, predicate) => {
                 format!("expected `{predicate}` to end up true, but it was {measured}")
             }
-            ExpectationKind::Condition(..)
-            | ExpectationKind::Percentile(..)
+            ExpectationKind::Percentile(..)
             | ExpectationKind::Measurement(_)
             | ExpectationKind::RecoverySkipped
             | ExpectationKind::ProbeOmitted

@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use whitewater_check::finding::Finding;
 use whitewater_check::markers::{Marker, Markers};
 use whitewater_check::property::{Property, PropertyClass};
-use whitewater_scenario::internal::restart_options_mut;
 use whitewater_scenario::plan::{Action, ClockPlan, Plan, SystemConfig};
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::effects::Effects;

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::env;
 use std::fs;
 use std::process::{Command, ExitCode};
-use whitewater_scenario::internal::{CapacityPlan, PlanSettings};
+use whitewater_scenario::plan::CapacityPlan;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_systems::whitewater::Whitewater;
@@ -91,14 +91,8 @@ fn run_workload(workload_name: &str, workload_size: u64) -> u64 {
         "capacity" => {
             let mut plan = Workload { seconds: workload_size, ..DEFAULT_WORKLOAD }.plan(1);
             let (link_rate, disk_rate) = (Some(12_500_000), Some(100_000_000));
-            PlanSettings::update(&mut plan, |settings| {
-                settings.capacity = Some(CapacityPlan {
-                    command_size: 1_000,
-                    link_rate,
-                    disk_rate,
-                    ..CapacityPlan::default()
-                })
-            });
+            plan.capacity =
+                Some(CapacityPlan { command_size: 1_000, link_rate, disk_rate, ..CapacityPlan::default() });
             count_events(plan)
         }
         "faults" => {

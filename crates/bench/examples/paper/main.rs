@@ -174,7 +174,7 @@ fn seed_and_measurement(batch: &Batch<'_>, summary: &Summary, must_pass: bool) -
     if status == ScenarioStatus::Violated || must_pass && status != ScenarioStatus::Held {
         return Err(format!("{name}, seed {seed}: the run did not pass ({status:?})"));
     }
-    let value = summary.measures.get(&PLOTTED_MEASURE).filter(|values| values.count() == 1);
+    let value = summary.measures.histograms.get(&PLOTTED_MEASURE).filter(|values| values.count() == 1);
     let value = value.and_then(|values| values.max());
     value
         .map(|value| (seed, value))

@@ -7,7 +7,8 @@
 
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::NodeId;
-use whitewater_scenario::predicate::{Condition, NodeField, Predicate, SyntaxError, closest_match};
+use whitewater_scenario::plan::Plan;
+use whitewater_scenario::predicate::{Condition, NodeField, SyntaxError, closest_match};
 use whitewater_scenario::scenario::coverage_marker_names;
 use whitewater_sim::scene::ClusterState;
 
@@ -15,7 +16,7 @@ use whitewater_sim::scene::ClusterState;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Breakpoint {
     /// Triggers when the predicate changes from false to true.
-    Holds(Predicate),
+    Holds(Condition),
     /// Triggers when the watched value changes.
     Changes(WatchedValue),
 }
@@ -74,13 +75,28 @@ impl Breakpoint {
         {
             return WatchedValue::parse(value_text.trim_end(), node_count).map(Self::Changes);
         }
-        parse_condition(text, node_count)?;
-        Predicate::parse(text, &coverage_marker_names()).map(Self::Holds)
+        parse_condition(text, node_count).map(Self::Holds)
+    }
+
+    /// Says why the breakpoint could never trigger in a run of `plan`, if so.
+    pub(super) fn refusal(&self, plan: &Plan) -> Option<String> {
+        let Self::Holds(condition) = self else { return None };
+        let is_unknown_id = |id: &&str| plan.timeline.iter().all(|entry| entry.id.as_deref() != Some(*id));
+        if let Some(id) = condition.timeline_entry_ids().into_iter().find(is_unknown_id) {
+            return Some(format!("no timeline entry has the ID `{id}`"));
+        }
+        let definitions = || plan.timeline.iter().flat_map(|entry| &entry.names.definitions);
+        let is_unknown_name = |name: &&str| definitions().all(|(other, _)| other != name);
+        if let Some(name) = condition.node_names().into_iter().find(is_unknown_name) {
+            return Some(format!("no timeline entry gives a node the name `{name}`"));
+        }
+        let (inner, ..) = condition.deadline()?;
+        Some(format!("a breakpoint has no deadline; write `break {inner}`"))
     }
 }
 
 /// Parses a condition and checks that every node it names exists.
-pub(super) fn parse_condition(text: &str, node_count: u8) -> Result<Condition, SyntaxError> {
+fn parse_condition(text: &str, node_count: u8) -> Result<Condition, SyntaxError> {
     let condition = Condition::parse(text, &coverage_marker_names())?;
     let Some(node) = condition.highest_node().filter(|node| node.0 >= node_count) else {
         return Ok(condition);

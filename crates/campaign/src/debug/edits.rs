@@ -32,7 +32,7 @@ impl Debugger {
     pub(crate) fn inject_action(&mut self, action: &Action, duration: Option<Nanos>) -> Response {
         let action_time = self.current_stop().time + 1;
         self.apply_edit(action.clone(), action_time, duration, |debugger| {
-            let number = debugger.plan.actions().count() as u32;
+            let number = debugger.plan.timeline.len() as u32;
             let is_action_record =
                 |record: &Record| record.time == action_time && record.event() == TraceEvent::Act { number };
             let trace = &debugger.stop_table.verdict.trace;
@@ -157,13 +157,8 @@ impl Debugger {
         duration: Option<Nanos>,
         find_new_cursor: impl FnOnce(&Self) -> Option<usize>,
     ) -> Response {
-        let timeline_entry = TimelineEntry {
-            due: Trigger::At(action_time),
-            act: action,
-            lasts: duration,
-            standing: false,
-            note: None,
-        };
+        let timeline_entry =
+            TimelineEntry { lasts: duration, ..TimelineEntry::new(Trigger::At(action_time), action) };
         self.edits.push(RunEdit {
             timeline_entry,
             cursor_before_edit: self.cursor,
@@ -202,16 +197,12 @@ impl Debugger {
         .map_err(|error| error.to_string())?;
         self.breakpoints.iter_mut().zip(hits).for_each(|(breakpoint, hits)| breakpoint.hits = hits);
         (self.plan, self.stop_table, self.node_log, self.cached_cluster) = (plan, stop_table, log, None);
-        self.refresh_conditional_breakpoints()
+        Ok(())
     }
 
     fn edited_plan(&self) -> Plan {
         let mut plan = self.original_plan.clone();
-        // Insert the edits after the last action, so that timeline entries which only carry an
-        // expectation stay at the end.
-        let insert_pos = plan.actions().count();
-        plan.timeline
-            .splice(insert_pos..insert_pos, self.edits.iter().map(|edit| edit.timeline_entry.clone()));
+        plan.timeline.extend(self.edits.iter().map(|edit| edit.timeline_entry.clone()));
         plan
     }
 }

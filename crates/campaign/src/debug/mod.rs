@@ -21,12 +21,9 @@
 pub mod breakpoints;
 pub mod causes;
 pub mod command;
-mod conditions;
 mod edits;
 pub mod paused;
 pub mod recording;
-
-pub use crate::debug::conditions::Input;
 
 use crate::debug::breakpoints::{Breakpoint, Hit};
 use crate::debug::causes::{
@@ -48,7 +45,6 @@ use whitewater_check::property::Property;
 use whitewater_check::types::{Index, NodeId};
 use whitewater_scenario::internal::from_plan;
 use whitewater_scenario::plan::Plan;
-use whitewater_scenario::predicate::Condition;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
@@ -70,7 +66,6 @@ pub struct Debugger {
     scenario: Option<Scenario>,
     cursor: usize,
     breakpoints: Vec<NumberedBreakpoint>,
-    conditional_breakpoints: Vec<ConditionBreak>,
     /// The number given to the most recently added breakpoint. Numbers are never reused.
     last_breakpoint_number: u32,
     /// The cursor position at which the cluster was last shown, and the cluster state there. Caching the
@@ -87,18 +82,6 @@ pub struct NumberedBreakpoint {
     pub trap: Breakpoint,
     /// All positions in the current run at which the breakpoint triggers.
     pub hits: Vec<Hit>,
-}
-
-/// A breakpoint on a general [`Condition`], with its number and the positions where it triggers.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct ConditionBreak {
-    /// The number of the breakpoint, counted from 1.
-    pub number: u32,
-    /// The condition that triggers the breakpoint when it becomes true.
-    pub condition: Condition,
-    /// The cursor positions in the current run at which the condition becomes true.
-    pub moments: Vec<usize>,
 }
 
 /// The debugger's response to a command.
@@ -187,7 +170,6 @@ impl Debugger {
             scenario,
             cursor: 0,
             breakpoints: Vec::new(),
-            conditional_breakpoints: Vec::new(),
             last_breakpoint_number: 0,
             cached_cluster: None,
         })
@@ -314,15 +296,9 @@ impl Debugger {
 
     /// Every breakpoint hit, as (breakpoint number, cursor position).
     fn breakpoint_hits(&self) -> impl Iterator<Item = (u32, usize)> {
-        let hits = self
-            .breakpoints
+        self.breakpoints
             .iter()
-            .flat_map(|breakpoint| breakpoint.hits.iter().map(|hit| (breakpoint.number, hit.moment)));
-        let conditional_breakpoints = self.conditional_breakpoints.iter();
-        hits.chain(
-            conditional_breakpoints
-                .flat_map(|breakpoint| breakpoint.moments.iter().map(|stop| (breakpoint.number, *stop))),
-        )
+            .flat_map(|breakpoint| breakpoint.hits.iter().map(|hit| (breakpoint.number, hit.moment)))
     }
 
     /// The cursor positions at which the `continue` command halts: breakpoint hits and violations.
@@ -366,6 +342,9 @@ impl Debugger {
     }
 
     fn add_breakpoint(&mut self, breakpoint: &Breakpoint) -> Response {
+        if let Some(reason) = breakpoint.refusal(&self.plan) {
+            return Response::Cannot(reason);
+        }
         if self.breakpoints.iter().any(|existing| existing.trap == *breakpoint) {
             return Response::Breaks(
                 self.breakpoints.iter().filter(|existing| existing.trap == *breakpoint).cloned().collect(),
@@ -388,11 +367,9 @@ impl Debugger {
     }
 
     fn delete_breakpoints(&mut self, number: Option<u32>) -> Response {
-        let count_before = self.breakpoints.len() + self.conditional_breakpoints.len();
+        let count_before = self.breakpoints.len();
         self.breakpoints.retain(|breakpoint| number.is_some_and(|number| breakpoint.number != number));
-        self.conditional_breakpoints
-            .retain(|breakpoint| number.is_some_and(|number| breakpoint.number != number));
-        match count_before - self.breakpoints.len() - self.conditional_breakpoints.len() {
+        match count_before - self.breakpoints.len() {
             0 => Response::Cannot("no such breakpoint; see `breaks`".to_owned()),
             deleted_count => Response::Deleted(deleted_count),
         }

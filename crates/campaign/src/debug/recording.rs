@@ -11,7 +11,6 @@ use std::ops::ControlFlow;
 use std::rc::Rc;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::Plan;
-use whitewater_scenario::predicate::Condition;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
@@ -111,32 +110,6 @@ pub(crate) fn find_hits(
     let (settings, tracker) = (rerun_settings(stop_on_invariant), BreakpointTracker::new(breakpoint.clone()));
     let (tracker, _) = run_with_observer(runner, (plan, None), &settings, None, tracker, observe)?;
     Ok(stop_table.map_hits_to_stops(tracker.into_hits()))
-}
-
-/// Runs a plan and returns the sequence numbers, counted from 1, of the cluster states in which
-/// `condition` changes from false to true.
-pub(crate) fn states_where_condition_becomes_true(
-    runner: &mut dyn Runner,
-    plan: Plan,
-    stop_on_invariant: bool,
-    condition: Condition,
-) -> Result<Vec<usize>, Unsupported> {
-    let (mut state_number, mut was_true) = (0, false);
-    let (state_numbers, _) = run_with_observer(
-        runner,
-        (plan, None),
-        &rerun_settings(stop_on_invariant),
-        None,
-        Vec::new(),
-        move |state_numbers, cluster| {
-            let is_true = cluster.satisfies(&condition);
-            state_number += 1;
-            state_numbers.extend((is_true && !was_true).then_some(state_number));
-            was_true = is_true;
-            ControlFlow::Continue(())
-        },
-    )?;
-    Ok(state_numbers)
 }
 
 /// Runs a plan and calls `observe` with `observer_state` on every cluster state. Returns the final value

@@ -9,7 +9,7 @@ use crate::shrink::ShrinkResult;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
-use whitewater_scenario::internal::{add_source_digest, retain_claims};
+use whitewater_scenario::internal::add_source_digest;
 use whitewater_scenario::ladder::encode;
 use whitewater_scenario::plan::{LinkPlan, NetworkPlan, Plan};
 use whitewater_scenario::scenario::Scenario;
@@ -36,7 +36,7 @@ pub fn capsule(
         let mut plan = Plan { free: false, drawn: Vec::new(), ..plan.clone() };
         let is_open =
             |key: String| verdict.expected.iter().any(|result| result.over_seeds && result.what == key);
-        retain_claims(&mut plan, |claim| !is_open(claim_key(claim)));
+        plan.expect.retain(|claim| !is_open(claim_key(claim)));
         let scenario = batch.scenario;
         let text =
             Scenario::format_plan_with(&plan, Some(&failure_record), scenario.about(), scenario.exemptions());

@@ -17,7 +17,6 @@ use whitewater_check::finding::Findings;
 use whitewater_check::membership::QuorumSizes;
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
-use whitewater_scenario::internal::negation_of;
 use whitewater_scenario::plan::Quantifier;
 use whitewater_scenario::predicate::Condition;
 use whitewater_sim::contents::RecordContent;
@@ -155,9 +154,9 @@ impl Recorder {
     pub(super) fn new(node_count: u8, detail_level: &OptionalDetail, footprint: Footprint) -> Self {
         let node_recorders =
             (0..node_count).map(|_| NodeRecorder { footprint, ..NodeRecorder::default() }).collect();
-        let empty_history = |(quantifier, condition)| ConditionHistory {
+        let empty_history = |(quantifier, condition): (Quantifier, Condition)| ConditionHistory {
             quantifier,
-            negation: (quantifier == Quantifier::Always).then(|| negation_of(&condition)),
+            negation: (quantifier == Quantifier::Always).then(|| condition.negation()),
             condition,
             truth_changes: Vec::new(),
         };
@@ -193,8 +192,8 @@ impl Recorder {
         }
         for history in &mut self.condition_histories {
             // A condition on a name that no node has yet is not false either.
-            let is_true = cluster.satisfies(&history.condition)
-                || history.negation.as_ref().is_some_and(|negation| !cluster.satisfies(negation));
+            let is_true = cluster.holds(&history.condition)
+                || history.negation.as_ref().is_some_and(|negation| !cluster.holds(negation));
             if is_true != history.truth_changes.last().is_some_and(|(_, was_true)| *was_true) {
                 history.truth_changes.push((time_point, is_true));
             }

@@ -9,8 +9,7 @@ use crate::recording::indexed_trace::is_receipt_of;
 use crate::recording::recorder::OptionalDetail;
 use std::collections::BTreeSet;
 use whitewater_check::types::{Command, Entry, Index};
-use whitewater_scenario::internal::{Claim, claims_of, deadline_of};
-use whitewater_scenario::plan::{Plan, Quantifier};
+use whitewater_scenario::plan::{Claim, Plan, Quantifier};
 use whitewater_scenario::predicate::Condition;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::internal::{claim_key, unexpected_stall};
@@ -40,13 +39,13 @@ pub(super) fn detail_to_explain_run(
 /// is left out: its condition was never true, so there is no change to record. A deadline is explained by its period.
 pub(super) fn unmet_conditions(plan: &Plan, verdict: &Verdict) -> Vec<(Quantifier, Condition)> {
     let unmet_claims =
-        claims_of(plan).filter(|claim| verdict.unmet().any(|result| result.what == claim_key(claim)));
+        plan.expect.iter().filter(|claim| verdict.unmet().any(|result| result.what == claim_key(claim)));
     let condition_of = |claim| {
         let Claim::Condition(quantifier, condition) = claim else { return None };
-        (quantifier != Quantifier::Sometimes && deadline_of(&condition).is_none())
+        (quantifier != Quantifier::Sometimes && condition.deadline().is_none())
             .then_some((quantifier, condition))
     };
-    unmet_claims.filter_map(condition_of).collect()
+    unmet_claims.cloned().filter_map(condition_of).collect()
 }
 
 /// Returns true if a node crashed, and some write in the run contained only

@@ -7,7 +7,6 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use whitewater_check::internal::window::ForgottenHistory;
 use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::internal::{MeasureName, RunMeasure};
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::{Plan, Quantifier};
 use whitewater_sim::internal::{
@@ -140,17 +139,25 @@ fn window_before(step: u32) -> TraceWindow {
 }
 
 /// The measure whose longest sample shows why an expectation was missed.
-pub(crate) fn measure_behind(kind: ExpectationKind<'_>) -> Option<MeasureName> {
-    const OUTAGES: MeasureName = MeasureName::Basic(Measure::Unavailability);
+pub(crate) fn measure_behind(kind: ExpectationKind<'_>) -> Option<Measure> {
+    const OUTAGES: Measure = Measure::Unavailability;
     if let ExpectationKind::Percentile(measure, _) = kind {
         return Some(match measure {
-            MeasureName::Basic(Measure::Throughput)
-            | MeasureName::PerRun(RunMeasure::Downtime | RunMeasure::LongestOutage) => OUTAGES,
-            MeasureName::PerRun(RunMeasure::UnansweredRequests) => MeasureName::Basic(Measure::CommitLatency),
-            MeasureName::Basic(_)
-            | MeasureName::PerRun(_)
-            | MeasureName::TransferTime
-            | MeasureName::Capacity(_) => measure,
+            Measure::Throughput | Measure::Downtime | Measure::LongestOutage => OUTAGES,
+            Measure::UnansweredRequests => Measure::CommitLatency,
+            Measure::LeaderChanges
+            | Measure::Terms
+            | Measure::MessagesPerRequest
+            | Measure::FailedTransfers
+            | Measure::ElectionTime
+            | Measure::FailoverTime
+            | Measure::ReplacementTime
+            | Measure::CommitLatency
+            | Measure::Unavailability
+            | Measure::TransferTime
+            | Measure::CatchUpTime
+            | Measure::LinkBytes
+            | Measure::LinkQueue => measure,
         });
     }
     matches!(kind, ExpectationKind::CommittedAtLeast(_)).then_some(OUTAGES)

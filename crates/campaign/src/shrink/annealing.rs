@@ -101,13 +101,7 @@ impl Shrinker<'_> {
                     Trigger::At(random_time_near_action(&plan, &mut rng)),
                     Action::Timeout(random_node(&plan, &mut rng)),
                 );
-                plan.timeline.push(TimelineEntry {
-                    due: trigger,
-                    act: action,
-                    lasts: None,
-                    standing: false,
-                    note: None,
-                });
+                plan.timeline.push(TimelineEntry::new(trigger, action));
             }
             mutate(&plan, &[], &action_templates, &mut rng)
         });
@@ -410,5 +404,5 @@ pub(super) fn random_timeline_entry(
     // Schedule a message intercept at time 0. Its filter selects the message by sender, receiver, term
     // and occurrence, so it does not need a time of its own.
     let time = if matches!(action, Action::Intercept(..)) { 0 } else { random_time_near_action(plan, rng) };
-    TimelineEntry { due: Trigger::At(time), act: action, lasts: duration, standing: false, note: None }
+    TimelineEntry { lasts: duration, ..TimelineEntry::new(Trigger::At(time), action) }
 }

@@ -15,7 +15,6 @@ use whitewater_check::finding::Finding;
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
-use whitewater_scenario::internal::PlanSettings;
 use whitewater_scenario::plan::{Action, ClockPlan, CrashMode, InitialState, Plan, TimelineEntry};
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::trace::TraceRetention;
@@ -50,8 +49,6 @@ pub(super) struct TargetFailure {
     pub cause_labels: Option<Vec<&'static str>>,
     /// The cause of a panic or of a failed capacity check. `None` for other failures, or if the runner reports none.
     pub cause: Option<Cause>,
-    /// A plan stores these in its timeline, which the passes rebuild, so candidates do not carry them themselves.
-    pub settings: PlanSettings,
 }
 
 /// The point in a candidate's run at which the failure is detected.
@@ -176,13 +173,6 @@ pub(super) fn randomness_cost(plan: &Plan) -> u64 {
 }
 
 impl TargetFailure {
-    /// Returns a candidate plan with the settings that candidates do not carry.
-    pub(super) fn complete_plan(&self, plan: &Plan) -> Plan {
-        let mut plan = plan.clone();
-        self.settings.clone().store_in(&mut plan);
-        plan
-    }
-
     /// The settings for running a candidate for at most `max_events` events.
     pub(super) fn run_settings(&self, max_events: u64) -> Settings {
         // A protocol invariant violation does not end a run by default, so stop at it explicitly.
@@ -209,8 +199,7 @@ impl TargetFailure {
         }
         // A generated plan may cause a panic outside the system under test. Such a panic does not
         // reproduce the failure.
-        let run_plan =
-            AssertUnwindSafe(|| runner.run(self.complete_plan(plan), &self.run_settings(max_events)));
+        let run_plan = AssertUnwindSafe(|| runner.run(plan.clone(), &self.run_settings(max_events)));
         match catch_unwind(run_plan) {
             Ok(Ok(verdict)) => {
                 let budget_used = budget_used_by_run(plan, Some(&verdict));

@@ -43,11 +43,7 @@ use std::sync::atomic::AtomicBool;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::internal::{
-    CapacityPlan, ClientSettings, PlanSettings, allows_stale_reads, capacity_of, client_settings_of,
-    composes_faults,
-};
-use whitewater_scenario::plan::{Action, Plan};
+use whitewater_scenario::plan::{Action, DEFAULT_OUTAGE_THRESHOLD, Plan};
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::{Record, TraceRetention};
@@ -138,13 +134,9 @@ pub fn shrink_with(
     let settings = TargetFailure::settings_for_property(failing_case.property);
     let verdict =
         runner_pool.run(&initial_plan, &Settings { story: true, keep: TraceRetention::All, ..settings })?;
-    let capacity = capacity_of(&failing_case.plan).map(|capacity| CapacityPlan {
-        measures: Vec::new(),
-        bounds: Vec::new(),
-        ..capacity.clone()
-    });
     // With other timings or options, a cluster can fall behind for quite another reason.
-    let keeps_cause = is_panic || failing_case.property == Property::Progress && capacity.is_some();
+    let keeps_cause =
+        is_panic || failing_case.property == Property::Progress && failing_case.plan.capacity.is_some();
     let cause = runner_pool
         .runner()
         .causes()
@@ -155,22 +147,13 @@ pub fn shrink_with(
         property: failing_case.property,
         cause_labels: Some(trail(&verdict.trace, violation)),
         cause,
-        settings: PlanSettings {
-            clients: workload_settings(&failing_case.plan),
-            capacity,
-            // A run without a partial record is the same without the mode, and must not shrink into a
-            // failure that needs one.
-            has_partial_writes: verdict.trace.iter().any(is_partial_write),
-            composes_faults: composes_faults(&failing_case.plan),
-            allows_stale_reads: allows_stale_reads(&failing_case.plan),
-        },
     };
     let failure_point = FailurePoint::new(violation, &verdict);
     let fault_count = count_injected_faults(&verdict, failure_point.time);
     let action_templates = random_plans::action_templates(verdict.story.as_deref());
     let original_size =
         FailingRunSize { steps: failure_point.step, faults: fault_count, nodes: failing_case.plan.nodes };
-    let plan = first_candidate_plan(&failing_case.plan);
+    let plan = first_candidate_plan(&failing_case.plan, &verdict);
     let current = Candidate { cost: plan_cost(&plan, failure_point), plan, failure_point };
     let mut shrinker = Shrinker {
         runner_pool,
@@ -219,17 +202,18 @@ fn count_injected_faults(verdict: &Verdict, time: Nanos) -> usize {
     })
 }
 
-/// The settings of the plan's clients that affect its run.
-fn workload_settings(plan: &Plan) -> ClientSettings {
-    let ClientSettings { retries, geography, .. } = client_settings_of(plan);
-    ClientSettings { retries, geography, ..ClientSettings::default() }
-}
-
-/// The failing plan without the parts that candidates do not carry.
-fn first_candidate_plan(failing_plan: &Plan) -> Plan {
+/// The failing plan without its expectations and measures.
+fn first_candidate_plan(failing_plan: &Plan, verdict: &Verdict) -> Plan {
     let mut plan = failing_plan.clone().without_expectations();
-    PlanSettings::default().store_in(&mut plan);
-    Plan { measures: Vec::new(), free: false, drawn: Vec::new(), ..plan }
+    // A run without a partial record is the same without the mode, and must not shrink into a failure that needs one.
+    plan.disk.partial_writes = verdict.trace.iter().any(is_partial_write);
+    Plan {
+        measures: Vec::new(),
+        outage_threshold: DEFAULT_OUTAGE_THRESHOLD,
+        free: false,
+        drawn: Vec::new(),
+        ..plan
+    }
 }
 
 fn is_partial_write(record: &Record) -> bool {
@@ -396,7 +380,7 @@ impl Shrinker<'_> {
     /// requests and messages, listed as actions that a plan can repeat.
     fn run_with_action_log(&mut self) -> Option<Verdict> {
         let settings = self.target_failure.run_settings(self.current.failure_point.event_count * 2 + 1_000);
-        let plan = self.target_failure.complete_plan(&self.current.plan);
+        let plan = self.current.plan.clone();
         self.runner_pool.run(&plan, &Settings { story: true, ..settings })
     }
 }
@@ -412,7 +396,6 @@ impl RunnerPool<'_> {
 impl TargetFailure {
     /// The settings for a run that looks for any violation of this property.
     fn settings_for_property(property: Property) -> Settings {
-        Self { property, cause_labels: None, cause: None, settings: PlanSettings::default() }
-            .run_settings(Settings::default().max_events)
+        Self { property, cause_labels: None, cause: None }.run_settings(Settings::default().max_events)
     }
 }

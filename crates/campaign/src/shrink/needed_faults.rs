@@ -99,7 +99,7 @@ impl Shrinker<'_> {
         if self.best_fault_checked.as_ref().is_none_or(|best_fault_checked| {
             checked_candidate.candidate.cost < best_fault_checked.candidate.cost
         }) {
-            (self.on_smaller_plan)(&self.target_failure.complete_plan(&checked_candidate.candidate.plan));
+            (self.on_smaller_plan)(&checked_candidate.candidate.plan);
             self.best_fault_checked = Some(checked_candidate);
         }
     }
@@ -125,10 +125,11 @@ impl Shrinker<'_> {
             }
         }
         // Keep partial writes only if the failure needs them, so that the capsule shows whether it does.
-        if std::mem::take(&mut self.target_failure.settings.has_partial_writes) {
-            match self.check_equivalent_plan(&best_fault_checked, best_fault_checked.candidate.plan.clone()) {
-                Some(checked_candidate) => best_fault_checked = checked_candidate,
-                None => self.target_failure.settings.has_partial_writes = true,
+        if best_fault_checked.candidate.plan.disk.partial_writes {
+            let mut plan = best_fault_checked.candidate.plan.clone();
+            plan.disk.partial_writes = false;
+            if let Some(checked_candidate) = self.check_equivalent_plan(&best_fault_checked, plan) {
+                best_fault_checked = checked_candidate;
             }
         }
         // A slow program often reaches the time limit, so the rest ignores an abort. It then repeats the failure, which may
@@ -137,8 +138,7 @@ impl Shrinker<'_> {
         if best_fault_checked.candidate.plan.system.name == EXTERNAL_SYSTEM {
             best_fault_checked = self.keep_needed_choices(best_fault_checked);
         }
-        best_fault_checked.candidate.plan =
-            self.target_failure.complete_plan(&best_fault_checked.candidate.plan);
+        best_fault_checked.candidate.plan.reset_idle_settings();
         best_fault_checked
     }
 

@@ -173,13 +173,7 @@ fn random_plan(
     rng: &mut KeyedRng,
 ) -> Plan {
     let mut plan = Plan { seed: rng.next_u64(), ..base_plan.clone() };
-    let timeline_entry_at = |time, action| TimelineEntry {
-        due: Trigger::At(time),
-        act: action,
-        lasts: None,
-        standing: false,
-        note: None,
-    };
+    let timeline_entry_at = |time, action| TimelineEntry::new(Trigger::At(time), action);
     // Election timers do not expire by themselves here, so the plan must trigger its elections.
     for election_number in 0..4 {
         plan.timeline
@@ -206,13 +200,7 @@ fn add_client_requests(plan: &mut Plan, rng: &mut KeyedRng) {
         (1..).zip([ScriptedRequest::Put(0), ScriptedRequest::Get(0)]).zip(request_times)
     {
         let action = Action::Ask(random_node(plan, rng), client, request);
-        plan.timeline.push(TimelineEntry {
-            due: Trigger::At(time),
-            act: action,
-            lasts: None,
-            standing: false,
-            note: None,
-        });
+        plan.timeline.push(TimelineEntry::new(Trigger::At(time), action));
     }
 }
 
@@ -221,7 +209,7 @@ mod tests {
     use super::*;
 
     fn entry_for_action(action: Action) -> TimelineEntry {
-        TimelineEntry { due: Trigger::At(0), act: action, lasts: None, standing: false, note: None }
+        TimelineEntry::new(Trigger::At(0), action)
     }
 
     fn drop_message_entry(kind: Kind, occurrence: u32) -> TimelineEntry {

@@ -7,9 +7,9 @@
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::Chance;
-use whitewater_scenario::internal::ClientMessage;
 use whitewater_scenario::plan::{
-    Action, ClockPlan, CrashMode, LinkPlan, NetworkPlan, Plan, Target, TimelineEntry, Timing, Trigger,
+    Action, ClientMessage, ClockPlan, CrashMode, LinkPlan, NetworkPlan, Plan, Target, TimelineEntry, Timing,
+    Trigger,
 };
 use whitewater_sim::actions::ActionLog;
 
@@ -161,8 +161,7 @@ pub(super) fn keep_timeline_suffix(plan: &Plan, suffix_duration: Nanos, node: No
         Some(TimelineEntry { due: Trigger::At(time + ELECTION_DURATION), ..timeline_entry.clone() })
     };
     let action = Action::Timeout(Target::node(node));
-    let initial_election =
-        TimelineEntry { due: Trigger::At(0), act: action, lasts: None, standing: false, note: None };
+    let initial_election = TimelineEntry::new(Trigger::At(0), action);
     let timeline =
         [initial_election].into_iter().chain(plan.timeline.iter().filter_map(move_after_election)).collect();
     Plan { timeline, run_for: suffix_duration + 2 * ELECTION_DURATION, ..plan.clone() }

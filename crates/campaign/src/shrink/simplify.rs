@@ -7,11 +7,11 @@ use crate::shrink::{MIN_RUN_FOR, MS, Shrinker};
 use std::collections::BTreeSet;
 use whitewater_check::types::{Nanos, NodeId, Term};
 use whitewater_scenario::distribution::Distribution;
-use whitewater_scenario::internal::{DecodedEntry, timeline_entries};
 use whitewater_scenario::plan::{
-    Action, AdminRequest, ClockPlan, CrashMode, DiskPlan, MEMBERS_OPTION, MessageFilter, Plan, SystemConfig,
-    Target, TimelineEntry, Timing, TrafficAction, Trigger,
+    Action, AdminRequest, ClockPlan, CrashMode, DiskPlan, MEMBERS_OPTION, MessageFilter, NodeNames, Plan,
+    SystemConfig, Target, TimelineEntry, Timing, TrafficAction, Trigger,
 };
+use whitewater_scenario::predicate::Condition;
 
 /// The heartbeat intervals that the shrinker tries. A longer interval means fewer messages in the run.
 const HEARTBEAT_INTERVALS: [Nanos; 3] = [5_000 * MS, 1_000 * MS, 200 * MS];
@@ -407,16 +407,16 @@ pub(super) fn without_nodes(plan: &Plan, removed_mask: u64) -> Plan {
         0 => None,
         node_bit => Some(NodeId(u64::trailing_zeros(node_bit) as u8)),
     };
-    let renumber_timeline_entry = |(timeline_entry, decoded_entry): (&TimelineEntry, DecodedEntry<'_>)| {
-        // Replace an expectation with a no-op, because its condition may name a removed node.
-        let action = match decoded_entry {
-            DecodedEntry::Action(decoded_action) => {
-                renumber_action_nodes(decoded_action.action, &renumber_mask)?
-            }
-            DecodedEntry::Expectation(..) => Action::Nothing,
-            DecodedEntry::Setting => timeline_entry.act.clone(),
-        };
-        Some(TimelineEntry { act: action, ..timeline_entry.clone() })
+    let nodes = plan.nodes - removed_mask.count_ones() as u8;
+    let renumber_timeline_entry = |timeline_entry: &TimelineEntry| {
+        // Conditions and names are not renumbered, so they could refer to a node that no longer exists.
+        let is_too_high =
+            |condition: &Condition| condition.highest_node().is_some_and(|node| node.0 >= nodes);
+        if timeline_entry.due.condition().is_some_and(is_too_high) || timeline_entry.due.message().is_some() {
+            return None;
+        }
+        let act = renumber_action_nodes(&timeline_entry.act, &renumber_mask)?;
+        Some(TimelineEntry { act, names: NodeNames::default(), ..timeline_entry.clone() })
     };
     let mut initial_states = plan.stored.clone();
     initial_states
@@ -430,13 +430,8 @@ pub(super) fn without_nodes(plan: &Plan, removed_mask: u64) -> Plan {
         .for_each(|(from, to, _)| (*from, *to) = (renumber_mask(*from), renumber_mask(*to)));
     network.links.retain(|(from, to, _)| *from != 0 && *to != 0);
     Plan {
-        nodes: plan.nodes - removed_mask.count_ones() as u8,
-        timeline: plan
-            .timeline
-            .iter()
-            .zip(timeline_entries(plan))
-            .filter_map(renumber_timeline_entry)
-            .collect(),
+        nodes,
+        timeline: plan.timeline.iter().filter_map(renumber_timeline_entry).collect(),
         stored: initial_states,
         network,
         system: with_fewer_initial_members(plan.system.with_nodes_renumbered(renumber_node), removed_mask),
@@ -490,7 +485,13 @@ fn renumber_action_nodes(action: &Action, renumber_mask: &impl Fn(u64) -> u64) -
             AdminRequest::Members(membership_change) => {
                 AdminRequest::Members(membership_change.map_targets(renumber_target)?)
             }
-            AdminRequest::Snapshot | _ => request.clone(),
+            AdminRequest::Snapshot
+            | AdminRequest::ReplaceDisk
+            | AdminRequest::SwapDisk
+            | AdminRequest::Backup
+            | AdminRequest::Restore(_)
+            | AdminRequest::Wipe(_)
+            | AdminRequest::RestartWith(_) => request.clone(),
         };
         return Some(Action::Administer(renumber_target(*target)?, request));
     }

@@ -5,7 +5,8 @@
 
 use crate::jobs::seeds::SeedRange;
 use crate::summary::{ExpectationCounts, ScenarioStatus, Summary};
-use whitewater_scenario::internal::{Claim, MeasureBound, Measurements, ScenarioExt};
+use whitewater_scenario::measure::MeasureBound;
+use whitewater_scenario::plan::Claim;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::{bound_key, check_measure_bound, claim_key, has_value_beyond};
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
@@ -15,12 +16,12 @@ use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 pub(crate) fn judge_alone(scenario: &Scenario, verdict: &mut Verdict) {
     let mut summary = Summary::new(SeedRange::single(verdict.seed));
     let plan = scenario.plan(verdict.seed);
-    let claims = scenario.claims(&plan);
+    let claims = &plan.expect;
     // The capsule of a violation or a stall fixes its seed, but keeps the expectations that were written for many seeds.
     if scenario.recorded_failure().is_some_and(|failure| !failure.is_unmet_expectation()) {
-        let measurements = Measurements::of_run(&verdict.measures);
+        let measurements = &verdict.measures;
         let is_conclusive =
-            |claim: &Claim| matches!(claim, Claim::Bound(bound) if has_value_beyond(*bound, &measurements));
+            |claim: &Claim| matches!(claim, Claim::Bound(bound) if has_value_beyond(*bound, measurements));
         let keys = Vec::from_iter(
             claims.iter().filter(|claim| claim.spans_seeds() && !is_conclusive(claim)).map(claim_key),
         );
@@ -34,7 +35,7 @@ pub(crate) fn judge_alone(scenario: &Scenario, verdict: &mut Verdict) {
     }
     summary.totals.runs = 1;
     summary.count_results(verdict);
-    summary.measures.extend(verdict.measures.iter().cloned());
+    summary.measures.clone_from(&verdict.measures);
     // The run's own results say whether it misses the others.
     let misses = summary.evaluate(scenario).with_status(ExpectationStatus::Missed);
     let overall_misses = misses.filter(|miss| miss.is_unmet_sometimes() || miss.result.is_some());
@@ -119,17 +120,17 @@ impl<'a> Evaluation<'a> {
 
     /// Every expectation, in the scenario's order.
     pub(crate) fn expectations(self) -> impl Iterator<Item = EvaluatedExpectation<'a>> {
-        let bounds = self.summary.pooled_bounds();
+        let bounds = &self.summary.bounds;
         self.summary.expectations.iter().map(move |((position, key), counts)| {
             let bound = bounds.get(position).copied().filter(|bound| bound_key(*bound) == *key);
-            let measurements = Measurements::new(&self.summary.measures);
+            let measurements = &self.summary.measures;
             let result = bound
                 .filter(|_| self.summary.is_complete())
-                .map(|bound| check_measure_bound(bound, &measurements, true));
+                .map(|bound| check_measure_bound(bound, measurements, true));
             let status = match bound.zip(result.as_ref()) {
                 Some((_, result)) if result.held => ExpectationStatus::Met,
                 // More runs cannot undo a value beyond a bound on the max or the min.
-                Some((bound, _)) if self.has_enough_runs || has_value_beyond(bound, &measurements) => {
+                Some((bound, _)) if self.has_enough_runs || has_value_beyond(bound, measurements) => {
                     ExpectationStatus::Missed
                 }
                 Some(_) => ExpectationStatus::Inconclusive,

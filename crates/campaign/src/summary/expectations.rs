@@ -1,10 +1,10 @@
 //! Counts the results of each expectation under its position in the scenario.
 //!
-//! A run lists its results in another order, and leaves out those that it could not evaluate. So a result is found by its
+//! A run leaves out the results that it could not evaluate. So a result is found by its
 //! key, never by its position in the run.
 
-use crate::summary::{ExpectationCounts, QuantileBound, Summary};
-use whitewater_scenario::internal::{Claim, MeasureBound, ScenarioExt};
+use crate::summary::{ExpectationCounts, Summary};
+use whitewater_scenario::plan::Claim;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::{ExpectationKind, claim_key};
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
@@ -31,14 +31,12 @@ impl ExpectationCounts {
 impl Summary {
     /// Gives each expectation its position, before any result is counted. With a fixed seed, the only run's own verdict
     /// decides them all.
-    pub(super) fn declare(&mut self, claims: impl IntoIterator<Item = Claim>, has_free_seed: bool) {
+    pub(super) fn declare<'a>(&mut self, claims: impl IntoIterator<Item = &'a Claim>, has_free_seed: bool) {
         for (position, claim) in claims.into_iter().enumerate() {
             let over_seeds = has_free_seed && claim.spans_seeds();
-            self.expectations.insert((position, claim_key(&claim)), ExpectationCounts::none(over_seeds));
-            if let (Claim::Bound(MeasureBound { measure, percent, bound }), true) = (claim, over_seeds)
-                && let Some(measure) = measure.basic()
-            {
-                self.bounds.insert(position, QuantileBound { measure, percent, bound });
+            self.expectations.insert((position, claim_key(claim)), ExpectationCounts::none(over_seeds));
+            if over_seeds && let Claim::Bound(bound) = claim {
+                self.bounds.insert(position, *bound);
             }
         }
     }
@@ -52,10 +50,10 @@ impl Summary {
         let (plan, saved) = (scenario.plan(seed), std::mem::take(&mut self.expectations));
         // `test` and the run of a capsule leave out expectations that the saved text has.
         let is_saved =
-            |claim: &Claim| saved.is_empty() || saved.keys().any(|(_, key)| *key == claim_key(claim));
+            |claim: &&Claim| saved.is_empty() || saved.keys().any(|(_, key)| *key == claim_key(claim));
         if self.totals.runs == 0 || !saved.is_empty() {
             self.bounds.clear();
-            self.declare(scenario.claims(&plan).into_iter().filter(is_saved), plan.free);
+            self.declare(plan.expect.iter().filter(is_saved), plan.free);
         }
         self.add_counts(
             saved.iter().map(|((position, key), counts)| (*position, key.as_str(), counts.clone())),

@@ -18,11 +18,10 @@ use crate::jobs::seeds::SeedRange;
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::draws::mix;
-use whitewater_scenario::internal::{MeasureBound, MeasureName, Measurements, ScenarioExt, claims_of};
-use whitewater_scenario::measure::{Histogram, Measure};
-use whitewater_scenario::plan::{Bound, Plan};
+use whitewater_scenario::measure::{MeasureBound, Measurements};
+use whitewater_scenario::plan::Plan;
 use whitewater_sim::admin_requests::AdminCounts;
-use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, bound_key, check_measure_bound};
+use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, check_measure_bound};
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
 /// The result of a scenario over all its runs.
@@ -74,17 +73,6 @@ impl RunCount {
     }
 }
 
-/// A bound on a quantile of a measured value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct QuantileBound {
-    /// The measured quantity that the bound applies to.
-    pub measure: Measure,
-    /// The quantile as a percentage, such as 50 for the median.
-    pub percent: u8,
-    /// The upper or lower bound that the quantile must satisfy.
-    pub bound: Bound,
-}
-
 /// The results of one scenario over its seeds.
 #[derive(Clone, Debug)]
 pub struct Summary {
@@ -114,10 +102,10 @@ pub struct Summary {
     /// How often each expectation was met, keyed by the expectation's position in the scenario and its text.
     pub expectations: BTreeMap<(usize, String), ExpectationCounts>,
     /// All measured values of all runs.
-    pub measures: BTreeMap<Measure, Histogram>,
+    pub measures: Measurements,
     /// The quantile bounds that apply to the measurements of all runs together, keyed by the position of
     /// the expectation in the scenario.
-    pub bounds: BTreeMap<usize, QuantileBound>,
+    pub bounds: BTreeMap<usize, MeasureBound>,
     /// The violated safety properties and protocol invariants, whether expected or not. With several seeds, it leaves
     /// out those that only come with an expected violation.
     pub found: BTreeMap<Property, RunCount>,
@@ -152,7 +140,7 @@ impl Summary {
     #[must_use]
     pub fn for_batch(batch: &Batch<'_>) -> Self {
         let (mut summary, plan) = (Self::new(batch.seeds), batch.plan(batch.seeds.first()));
-        summary.declare(batch.scenario.claims(&plan), plan.free);
+        summary.declare(&plan.expect, plan.free);
         summary.waive(&Vec::from_iter(batch.exemptions().waived_properties()));
         summary
     }
@@ -162,7 +150,7 @@ impl Summary {
     #[must_use]
     pub fn for_plan(seeds: SeedRange, plan: &Plan) -> Self {
         let mut summary = Self::new(seeds);
-        summary.declare(claims_of(plan), plan.free);
+        summary.declare(&plan.expect, plan.free);
         summary
     }
 
@@ -181,7 +169,7 @@ impl Summary {
             per_run: PerRunHistograms::default(),
             digest: 0,
             expectations: BTreeMap::new(),
-            measures: BTreeMap::new(),
+            measures: Measurements::default(),
             bounds: BTreeMap::new(),
             found: BTreeMap::new(),
             not_observed: Vec::new(),
@@ -217,9 +205,7 @@ impl Summary {
             _ => self.digest.wrapping_add(mix(verdict.seed, verdict.digest)),
         };
         self.count_results(&verdict);
-        for (measure, histogram) in &verdict.measures {
-            self.measures.entry(*measure).or_default().merge(histogram);
-        }
+        self.measures.merge(&verdict.measures);
         self.record_violations(&verdict);
         if outcome == Outcome::Unmet {
             self.record_unmet_expectations(&verdict);
@@ -267,9 +253,7 @@ impl Summary {
                 .iter()
                 .map(|((position, key), counts)| (*position, key.as_str(), counts.clone())),
         );
-        for (measure, histogram) in &other.measures {
-            self.measures.entry(*measure).or_default().merge(histogram);
-        }
+        self.measures.merge(&other.measures);
         other.found.iter().for_each(|(property, count)| count.merge_into(&mut self.found, *property));
         other.missed_by.iter().for_each(|(expectation_text, count)| {
             count.merge_into(&mut self.missed_by, expectation_text.clone())
@@ -348,26 +332,8 @@ impl Summary {
     /// Evaluates each quantile bound on the measurements of all runs together. Yields the position of the
     /// bound's expectation and the result. Yields nothing until all runs are done.
     pub fn bound_results(&self) -> impl Iterator<Item = (usize, ExpectationResult)> {
-        let measurements = Measurements::new(&self.measures);
-        let bounds = self.pooled_bounds().into_iter().filter(|_| self.is_complete());
-        bounds.map(move |(index, bound)| (index, check_measure_bound(bound, &measurements, true)))
-    }
-
-    /// The bounds that apply to all runs together, by the position of their expectation. These are
-    /// [`Summary::bounds`], and those on measures that [`Measure`] cannot name.
-    pub(crate) fn pooled_bounds(&self) -> BTreeMap<usize, MeasureBound> {
-        let basic_bounds = self.bounds.iter().map(|(&index, &QuantileBound { measure, percent, bound })| {
-            (index, MeasureBound { measure: MeasureName::Basic(measure), percent, bound })
-        });
-        let mut bounds = BTreeMap::from_iter(basic_bounds);
-        for &bound in Measurements::new(&self.measures).details.iter().flat_map(|details| &details.bounds) {
-            let key = bound_key(bound);
-            let is_free = |(index, text): &&(usize, String)| *text == key && !bounds.contains_key(index);
-            if let Some((index, _)) = self.expectations.keys().find(is_free) {
-                bounds.insert(*index, bound);
-            }
-        }
-        bounds
+        let bounds = self.bounds.iter().filter(|_| self.is_complete());
+        bounds.map(|(index, bound)| (*index, check_measure_bound(*bound, &self.measures, true)))
     }
 
     /// The status of the scenario, regardless of whether there are enough runs for its statistical

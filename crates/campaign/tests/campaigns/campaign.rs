@@ -10,7 +10,7 @@ use whitewater_check::markers::Marker;
 use whitewater_check::property::Property;
 use whitewater_scenario::family::Family;
 use whitewater_scenario::measure::Measure;
-use whitewater_scenario::plan::{Bound, Expect, Plan};
+use whitewater_scenario::plan::{Bound, Claim, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Settings;
@@ -86,7 +86,10 @@ fn summary_aggregates_faults_stalls_and_measurements() {
     let faults: Vec<_> = summary.totals.faults_by_kind().collect();
     assert_eq!(faults, [(Family::Crash, 30), (Family::Ring, 30)]);
     assert_eq!((summary.totals.stalled, summary.totals.impossible), (4, 3));
-    assert_eq!(summary.measures[&Measure::ElectionTime], histogram_of((1..=30).chain([1_000; 30])));
+    assert_eq!(
+        summary.measures.histograms[&Measure::ElectionTime],
+        histogram_of((1..=30).chain([1_000; 30]))
+    );
     assert_eq!(summary.measures.len(), 1);
     assert_eq!(
         summary.per_run,
@@ -105,8 +108,8 @@ fn check_median_bound(
     let scenario = Scenario::parse("made-up.json", MOCK_SCENARIO_JSON).expect("it is a scenario");
     let mut plan = Plan { free: allows_any_seed, ..scenario.plan(1) };
     plan.expect = vec![
-        Expect::LeaderWithin(5),
-        Expect::Measured { measure: Measure::ElectionTime, percent: 50, bound },
+        Claim::LeaderWithin(5),
+        Claim::Bound(MeasureBound { measure: Measure::ElectionTime, percent: 50, bound }),
     ];
     let mut summary = Summary::for_plan(SeedRange::new(1, 3).expect("there are such seeds"), &plan);
     for &seed in seeds {

@@ -14,7 +14,7 @@ use whitewater_campaign::why::Line;
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::{Action, Plan, Target};
-use whitewater_scenario::predicate::Predicate;
+use whitewater_scenario::predicate::Condition;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::scene::ClusterState;
@@ -67,7 +67,7 @@ fn expected_stop_states(plan: &Plan) -> (Vec<ClusterStateAtStop>, u64) {
     let collected_states = Rc::new(RefCell::new(Vec::new()));
     let shared_states = Rc::clone(&collected_states);
     let break_condition =
-        Predicate::parse("count(leaders) > 0 and commit > 3", &[]).expect("it is a predicate");
+        Condition::parse("count(leaders) > 0 and commit > 3", &[]).expect("it is a predicate");
     let observer = move |cluster: &dyn ClusterState| {
         let observations =
             (0..cluster.nodes()).map(|node_id| cluster.look_mid_step(NodeId(node_id))).collect();

@@ -126,13 +126,7 @@ fn run_random_schedule(
             actions.push(Action::CrashAfterEffects(target, 1 + random_index_below(9, 4) as u32));
         }
         let trigger = Trigger::At((schedule_length as Nanos + 1) * MS);
-        let to_timeline_entry = |action| TimelineEntry {
-            due: trigger.clone(),
-            act: action,
-            lasts: None,
-            standing: false,
-            note: None,
-        };
+        let to_timeline_entry = |action| TimelineEntry::new(trigger.clone(), action);
         plan.timeline.extend(actions.into_iter().chain([action]).map(to_timeline_entry));
     }
     None

@@ -12,7 +12,6 @@ use serde_json::{Value, json};
 use whitewater_campaign::internal::record_window;
 use whitewater_campaign::recording::record;
 use whitewater_campaign::why::{Explanation, explain};
-use whitewater_scenario::internal::MeasureName;
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::internal::TraceWindow;
@@ -43,7 +42,7 @@ fn outage_of(file: &Value) -> Option<(Parts, Option<Parts>)> {
     runner.keep_outlines();
     let mut verdict = runner.run(plan.clone(), &settings).ok()?;
     let details = runner.take_details();
-    let outage = details.periods.longest.get(&MeasureName::Basic(Measure::Unavailability))?;
+    let outage = details.periods.longest.get(&Measure::Unavailability)?;
     let (_, whole) = record(runner.as_mut(), plan.clone(), &settings).ok()?;
     let explanation = explain(&whole, &verdict);
     // The Raft is correct, unless the file goes beyond its assumptions, or a habit of a product stalls it.

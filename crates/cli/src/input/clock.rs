@@ -3,8 +3,8 @@
 //! The decision becomes the scenario's `real_time`, so every run that is saved from it keeps it.
 
 use whitewater_scenario::duration::DisplayDuration;
-use whitewater_scenario::internal::{measures_something, preset_of};
-use whitewater_scenario::plan::Expect;
+use whitewater_scenario::internal::preset_of;
+use whitewater_scenario::plan::Claim;
 use whitewater_scenario::scenario::setting::Setting;
 use whitewater_scenario::scenario::{Scenario, Seeds, top_level_fields};
 use whitewater_systems::program;
@@ -33,7 +33,7 @@ pub(super) fn outdated_kit_reason(scenario: &Scenario, is_built_in: bool) -> Opt
     let needs_real_time = || {
         scenario.recorded_failure().is_none()
             && is_real_time(scenario, is_built_in)
-            && measures_something(&scenario.plan(1))
+            && !scenario.plan(1).measures.is_empty()
     };
     (is_outdated_kit && needs_real_time()).then(|| {
         "this copy of the kit cannot measure in the Raft's own seconds; run `whitewater refresh`, or upgrade the wheel".to_owned()
@@ -44,8 +44,8 @@ fn is_real_time(scenario: &Scenario, is_built_in: bool) -> bool {
     let plan = scenario.plan(1);
     // Such a file relies on one particular run, and claims nothing about time.
     let is_saved_run = matches!(scenario.seeds(), Seeds::Fixed(_))
-        && !measures_something(&plan)
-        && plan.expect.iter().any(|expectation| matches!(expectation, Expect::Violates(_)));
+        && !plan.measures.is_empty()
+        && plan.expect.iter().any(|expectation| matches!(expectation, Claim::Violates(_)));
     plan.timing.real_time.unwrap_or(!is_built_in && !is_saved_run)
 }
 

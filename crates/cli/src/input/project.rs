@@ -7,7 +7,6 @@ use crate::suite::adapted_options;
 use serde_json::{Value, json};
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::seeds::SeedRange;
-use whitewater_scenario::internal::{chaos_actions, timeline_actions};
 use whitewater_scenario::plan::{Action, AdminRequest, CrashMode, Plan, SystemConfig};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_systems::SystemEntry;
@@ -89,15 +88,12 @@ impl ProjectAdaptation<'_> {
     /// Returns the overrides that keep the options of each `restart` within the project's values.
     fn restart_option_settings(&self) -> Vec<String> {
         let plan = self.original_scenario.plan(0);
-        let mut actions: Vec<(String, &Action)> = timeline_actions(&plan)
-            .map(|entry| (format!("timeline.{}", entry.index), entry.action))
-            .collect();
+        let entry_paths = (0..plan.timeline.len()).map(|index| format!("timeline.{index}"));
         let choice_paths = plan.chaos.iter().enumerate().flat_map(|(rule_index, rule)| {
             (0..rule.pick.len()).map(move |index| format!("chaos.{rule_index}.pick.{index}"))
         });
-        actions.extend(choice_paths.zip(chaos_actions(&plan).map(|(_, action)| action)));
         let mut settings = Vec::new();
-        for (path, action) in actions {
+        for (path, action) in entry_paths.chain(choice_paths).zip(plan.actions()) {
             let Action::Administer(_, AdminRequest::RestartWith(options)) = action else { continue };
             let limited_options =
                 self.project.allowed_options.iter().filter(|(name, _)| options.contains_key(*name));

@@ -22,8 +22,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use whitewater_check::exemptions::Exemptions;
 use whitewater_components::internal::{ComponentKind, kinds};
-use whitewater_scenario::internal::{PlanSettings, restart_options_mut};
-use whitewater_scenario::plan::{CrashMode, EXTERNAL_SYSTEM, Plan};
+use whitewater_scenario::plan::{Action, AdminRequest, CrashMode, EXTERNAL_SYSTEM, Plan};
 use whitewater_scenario::scenario::Diagnostic;
 
 pub(crate) use parse::DEFAULT_REGRESSIONS_DIR;
@@ -163,7 +162,11 @@ impl Project {
             }
         };
         plan.system.options.iter_mut().for_each(constrain_option);
-        restart_options_mut(plan).for_each(constrain_option);
+        for action in plan.actions_mut() {
+            if let Action::Administer(_, AdminRequest::RestartWith(options)) = action {
+                options.iter_mut().for_each(constrain_option);
+            }
+        }
         // If the project has raised the recovery deadline, a saved liveness failure is checked against
         // the new one.
         plan.settle_within = plan.settle_within.max(self.recovery_deadline);
@@ -174,7 +177,7 @@ impl Project {
             plan.disk.crash_leaves = CrashMode::Some;
         }
         if !self.assumes_atomic_writes {
-            PlanSettings::update(plan, |settings| settings.has_partial_writes = true);
+            plan.disk.partial_writes = true;
         }
     }
 }

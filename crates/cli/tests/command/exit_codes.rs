@@ -14,7 +14,7 @@ use whitewater_check::types::At;
 use whitewater_cli::command;
 use whitewater_cli::exit::Exit;
 use whitewater_scenario::family::Family;
-use whitewater_scenario::measure::{Histogram, Measure};
+use whitewater_scenario::measure::{Histogram, Measure, Measurements};
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
@@ -83,7 +83,10 @@ pub(crate) fn passing_verdict(plan: &Plan) -> Verdict {
         not_observed: Vec::new(),
         markers: Markers::default(),
         families: [0; Family::COUNT],
-        measures: vec![(Measure::Throughput, Histogram::default())],
+        measures: Measurements {
+            histograms: [(Measure::Throughput, Histogram::default())].into(),
+            details: None,
+        },
         settling: RecoveryOutcome::Settled,
         stalled: None,
         history: None,

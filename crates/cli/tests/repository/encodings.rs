@@ -8,7 +8,7 @@ use crate::sources::{matching_lines, rust_files};
 const PLAN_ENCODING_SNIPPETS: [&str; 8] = [
     ".bare()",
     "::bare",
-    ".unannotated()",
+    "",
     "::unannotated",
     "Order::Annotated",
     "AdminRequest::Annotated",

@@ -11,10 +11,7 @@ use std::collections::BTreeSet;
 use whitewater_campaign::fuzz::CauseCounts;
 use whitewater_campaign::internal::action_effects;
 use whitewater_campaign::summary::Summary;
-use whitewater_scenario::internal::{
-    CapacityMeasure, MeasureName, Quantity, RunMeasure, Statistic, client_settings_of,
-};
-use whitewater_scenario::measure::Measure;
+use whitewater_scenario::measure::{Measure, Quantity, Statistic};
 use whitewater_scenario::plan::Plan;
 
 /// A measure has appeared or vanished if it has a value in this many times as many seeds on one side. A smaller difference
@@ -62,10 +59,10 @@ pub(crate) enum Gap {
         ended: u64,
         runs: u64,
     },
-    MeasureNotRecorded(MeasureName),
-    NotMeasured(MeasureName),
+    MeasureNotRecorded(Measure),
+    NotMeasured(Measure),
     TooFewValues {
-        measure: MeasureName,
+        measure: Measure,
         before: usize,
         now: usize,
     },
@@ -73,7 +70,7 @@ pub(crate) enum Gap {
 
 impl Gap {
     /// `None` if it concerns the whole scenario.
-    pub(crate) fn measure(&self) -> Option<MeasureName> {
+    pub(crate) fn measure(&self) -> Option<Measure> {
         let (Self::MeasureNotRecorded(measure)
         | Self::NotMeasured(measure)
         | Self::TooFewValues { measure, .. }) = self
@@ -147,8 +144,7 @@ impl BaselineComparison {
     fn sort_changes(&mut self) {
         for changes in [&mut self.worse, &mut self.better] {
             // A slower failover explains the longer outages and latencies, which may have grown by more.
-            let is_failover =
-                |change: &Change| change.statistic.measure == MeasureName::Basic(Measure::FailoverTime);
+            let is_failover = |change: &Change| change.statistic.measure == Measure::FailoverTime;
             changes.sort_by(|a, b| is_failover(a).cmp(&is_failover(b)).then(a.size().total_cmp(&b.size())));
         }
     }
@@ -254,19 +250,26 @@ fn find_gap(
 }
 
 /// The highest true value that a measured one can stand for. Some measures jump although the cluster is hardly slower.
-fn ceiling(measure: MeasureName, plan: &Plan, value: u64) -> u64 {
+fn ceiling(measure: Measure, plan: &Plan, value: u64) -> u64 {
     match measure {
-        MeasureName::PerRun(RunMeasure::Downtime) | MeasureName::Basic(Measure::Unavailability) => {
-            value.max(client_settings_of(plan).outage_threshold)
-        }
+        Measure::Downtime | Measure::Unavailability => value.max(plan.outage_threshold),
         // A node counts as behind only once it lags by this much.
-        MeasureName::Capacity(CapacityMeasure::CatchUpTime) => value.max(plan.timing.election_timeout_max),
+        Measure::CatchUpTime => value.max(plan.timing.election_timeout_max),
         // It is rounded down.
-        MeasureName::Basic(Measure::Throughput) => value.saturating_add(1),
-        MeasureName::PerRun(_)
-        | MeasureName::Basic(_)
-        | MeasureName::TransferTime
-        | MeasureName::Capacity(_) => value,
+        Measure::Throughput => value.saturating_add(1),
+        Measure::LongestOutage
+        | Measure::LeaderChanges
+        | Measure::Terms
+        | Measure::UnansweredRequests
+        | Measure::MessagesPerRequest
+        | Measure::FailedTransfers
+        | Measure::ElectionTime
+        | Measure::FailoverTime
+        | Measure::ReplacementTime
+        | Measure::CommitLatency
+        | Measure::TransferTime
+        | Measure::LinkBytes
+        | Measure::LinkQueue => value,
     }
 }
 

@@ -21,10 +21,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 use whitewater_campaign::summary::Summary;
-use whitewater_scenario::internal::{
-    CapacityMeasure, MeasureName, Measurements, Quantity, Statistic, measures_something, parse_measure_value,
-};
-use whitewater_scenario::measure::Measure;
+use whitewater_scenario::internal::parse_measure_value;
+use whitewater_scenario::measure::{Measure, Quantity, Statistic};
 use whitewater_scenario::scenario::Seeds;
 
 /// The number of seeds of each scenario that a baseline records, and that a test compares.
@@ -137,7 +135,7 @@ pub fn takes_part_in_baseline(subject: &Subject) -> bool {
         return subject.file.starts_with(SUITE_PREFIX);
     }
     matches!(subject.scenario.seeds(), Seeds::Free(_))
-        && measures_something(&subject.scenario.plan(subject.seeds.first()))
+        && !subject.scenario.plan(subject.seeds.first()).measures.is_empty()
 }
 
 fn is_suite_scenario(subject: &Subject) -> bool {
@@ -151,17 +149,13 @@ fn describe_options(subject: &Subject) -> String {
 
 /// For each statistic, the values of the lowest seeds in ascending order, each with its seed.
 pub(crate) fn values_with_seeds(summary: &Summary) -> BTreeMap<Statistic, Vec<(u64, u64)>> {
-    let measurements = Measurements::new(&summary.measures);
+    let measurements = &summary.measures;
     let runs =
         || measurements.details.iter().flat_map(|details| &details.per_seed).take(BASELINE_SEEDS as usize);
     let values_of = |statistic: Statistic| {
         let measure = statistic.measure;
         // These list only what went wrong, so a run without a sample is the best.
-        let value_if_absent = matches!(
-            measure,
-            MeasureName::Basic(Measure::Unavailability) | MeasureName::Capacity(CapacityMeasure::CatchUpTime)
-        )
-        .then_some(0);
+        let value_if_absent = matches!(measure, Measure::Unavailability | Measure::CatchUpTime).then_some(0);
         let mut values = Vec::from_iter(runs().filter_map(|(seed, values)| {
             let value = values.iter().find(|(other, _)| *other == statistic).map(|(_, value)| *value);
             Some((rounded(measure, value.or(value_if_absent)?), *seed))
@@ -173,7 +167,7 @@ pub(crate) fn values_with_seeds(summary: &Summary) -> BTreeMap<Statistic, Vec<(u
 }
 
 /// The value as the file has it, so that an unchanged system gives equal values.
-fn rounded(measure: MeasureName, value: u64) -> u64 {
+fn rounded(measure: Measure, value: u64) -> u64 {
     /// A system can claim any size for its messages, but a larger one cannot be read.
     const MAX_SIZE: u64 = 100_000_000_000_000;
     let value = if measure.quantity() == Quantity::Size { value.min(MAX_SIZE) } else { value };
@@ -190,8 +184,9 @@ mod tests {
         const WEEK: u64 = 168 * 3_600 * 1_000_000_000;
         for value in (0..64).flat_map(|shift| [u64::MAX >> shift, 0xa5a5_a5a5_a5a5_a5a5 >> shift, 1 << shift])
         {
-            for measure in
-                MeasureName::all().filter(|measure| value <= WEEK || measure.quantity() == Quantity::Size)
+            for measure in Measure::ALL
+                .into_iter()
+                .filter(|measure| value <= WEEK || measure.quantity() == Quantity::Size)
             {
                 let once = rounded(measure, value);
                 assert_eq!(rounded(measure, once), once, "{measure} {value}");

@@ -8,7 +8,6 @@ use crate::encoding::checksum::checksum;
 use crate::subject::Subject;
 use serde_json::{Value, json};
 use whitewater_scenario::duration::{self, DisplayDuration};
-use whitewater_scenario::internal::PlanSettings;
 use whitewater_scenario::plan::{CrashMode, SystemConfig, Timing};
 use whitewater_scenario::scenario::Scenario;
 
@@ -101,13 +100,7 @@ pub(super) fn setup_checksum(subject: &Subject) -> String {
         for entry in &mut plan.timeline {
             entry.note = None;
         }
-        PlanSettings::update(&mut plan, |settings| {
-            settings.has_partial_writes = false;
-            settings.clients.measures.clear();
-            if let Some(capacity) = &mut settings.capacity {
-                capacity.measures.clear();
-            }
-        });
+        plan.disk.partial_writes = false;
         without_names(&Scenario::format_plan(&plan, None, ""))
     };
     checksum(&(1..=BASELINE_SEEDS).map(setup_text).collect())

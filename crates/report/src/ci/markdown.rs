@@ -11,7 +11,6 @@ use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize, printable};
 use crate::text::markdown_table::{self, Align};
 use whitewater_campaign::summary::{PerRunHistograms, Summary, Totals};
-use whitewater_scenario::internal::Measurements;
 use whitewater_scenario::measure::Histogram;
 
 /// The largest job summary that GitHub shows, in bytes.
@@ -175,12 +174,9 @@ fn measurements_section(scenarios: &[(&Subject, &Summary)], max_bytes: usize) ->
         let per_run_histograms = per_run_histograms.filter(|(_, histogram)| histogram.count() > 1);
         let per_run_rows = per_run_histograms
             .map(|(label, histogram)| distribution_row(subject, label, histogram, format_number));
-        let measurement_rows =
-            Measurements::new(&summary.measures).histograms.into_iter().map(|(measure, histogram)| {
-                distribution_row(subject, &measure.to_string(), histogram, |value| {
-                    measure.format_value(value)
-                })
-            });
+        let measurement_rows = summary.measures.histograms.iter().map(|(measure, histogram)| {
+            distribution_row(subject, &measure.to_string(), histogram, |value| measure.format_value(value))
+        });
         per_run_rows.chain(measurement_rows).collect::<Vec<_>>()
     };
     let rows: Vec<Vec<String>> = scenarios.iter().flat_map(scenario_rows).collect();

@@ -2,38 +2,25 @@
 
 use crate::text::format::pluralize;
 use crate::text::styled::{Style, StyledText};
+use whitewater_campaign::debug::NumberedBreakpoint;
 use whitewater_campaign::debug::breakpoints::{Breakpoint, Hit, Value, WatchedValue, field_name};
-use whitewater_campaign::debug::{ConditionBreak, NumberedBreakpoint};
 use whitewater_check::types::NodeId;
 
-/// Formats one line per breakpoint, sorted by number.
-pub(super) fn breakpoint_lines<'a>(
-    breakpoints: &[NumberedBreakpoint],
-    conditional_breakpoints: impl IntoIterator<Item = &'a ConditionBreak>,
-) -> Vec<StyledText> {
+/// Formats one line per breakpoint.
+pub(super) fn breakpoint_lines(breakpoints: &[NumberedBreakpoint]) -> Vec<StyledText> {
     let describe_breakpoint = |breakpoint: &Breakpoint| match breakpoint {
         Breakpoint::Holds(predicate) => predicate.to_string(),
         Breakpoint::Changes(watched_value) => format!("{} changes", watched_value_name(*watched_value)),
     };
-    let mut rows: Vec<_> = breakpoints
-        .iter()
-        .map(|breakpoint| (breakpoint.number, describe_breakpoint(&breakpoint.trap), breakpoint.hits.len()))
-        .collect();
-    rows.extend(
-        conditional_breakpoints.into_iter().map(|breakpoint| {
-            (breakpoint.number, breakpoint.condition.to_string(), breakpoint.moments.len())
-        }),
-    );
-    rows.sort();
-    let format_row = |(number, description, hit_count): (u32, String, usize)| {
+    let format_line = |breakpoint: &NumberedBreakpoint| {
         let mut text = StyledText::new();
-        let hit_count = pluralize(hit_count as u64, "hit");
-        append_breakpoint_label(&mut text, number, &description)
+        let hit_count = pluralize(breakpoint.hits.len() as u64, "hit");
+        append_breakpoint_label(&mut text, breakpoint.number, &describe_breakpoint(&breakpoint.trap))
             .add(Style::Dim, format!("   {hit_count} in this run"))
             .end_line();
         text
     };
-    rows.into_iter().map(format_row).collect()
+    breakpoints.iter().map(format_line).collect()
 }
 
 /// Appends the "breakpoint N: description" prefix of a line.

@@ -12,9 +12,9 @@ use crate::timeline::trace::{
 };
 use unicode_width::UnicodeWidthStr;
 use whitewater_campaign::debug::causes::{CauseLink, InFlightMessage, PendingRequest};
-use whitewater_campaign::debug::command::{COMMANDS, Command, CommandSpec};
+use whitewater_campaign::debug::command::{COMMANDS, CommandSpec};
 use whitewater_campaign::debug::paused::{PausedCluster, PausedNode};
-use whitewater_campaign::debug::{Debugger, Input, Response, StopReason};
+use whitewater_campaign::debug::{Debugger, Response, StopReason};
 use whitewater_campaign::internal::{role_name, step_at};
 use whitewater_campaign::recording::indexed_trace::begins_step;
 use whitewater_check::observe::Role;
@@ -53,28 +53,13 @@ pub fn prompt(debugger: &Debugger) -> String {
     )
 }
 
-/// Formats the debugger's response like [`format_response`], and includes the conditional breakpoints if
-/// `input` sets one or lists the breakpoints.
-#[must_use]
-pub fn response(debugger: &Debugger, input: &Input, reply: &Response) -> StyledText {
-    let Response::Breaks(breakpoints) = reply else { return format_response(debugger, reply) };
-    let conditional_breakpoints = debugger.condition_breaks().iter().filter(|breakpoint| {
-        matches!(input, Input::BreakWhen(condition) if *condition == breakpoint.condition)
-            || matches!(input, Input::Command(Command::Breaks))
-    });
-    concat_or_placeholder(
-        "no breakpoints",
-        breakpoints::breakpoint_lines(breakpoints, conditional_breakpoints),
-    )
-}
-
 /// Formats the debugger's response to a command.
 #[must_use]
 pub fn format_response(debugger: &Debugger, response: &Response) -> StyledText {
     match response {
         Response::Here(stop_reasons) => format_current_step(debugger, stop_reasons),
         Response::Breaks(breakpoints) => {
-            concat_or_placeholder("no breakpoints", breakpoints::breakpoint_lines(breakpoints, []))
+            concat_or_placeholder("no breakpoints", breakpoints::breakpoint_lines(breakpoints))
         }
         Response::Deleted(count) => text_line(&format!("deleted {}", pluralize(*count as u64, "breakpoint"))),
         Response::Nodes(cluster) => format_node_statuses(cluster),
@@ -168,13 +153,6 @@ fn format_current_step(debugger: &Debugger, stop_reasons: &[StopReason]) -> Styl
         step_records.len().checked_sub(MAX_RESPONSE_LINES).filter(|omitted_count| *omitted_count > 0)
     {
         text.plain(format!("  and {}", pluralize(omitted_count as u64, "more line"))).end_line();
-    }
-    for breakpoint in debugger
-        .condition_breaks()
-        .iter()
-        .filter(|breakpoint| breakpoint.moments.contains(&debugger.cursor()))
-    {
-        append_breakpoint_label(&mut text, breakpoint.number, &breakpoint.condition.to_string()).end_line();
     }
     stop_reasons.iter().for_each(|reason| _ = text.append(format_stop_reason(debugger, reason)));
     text

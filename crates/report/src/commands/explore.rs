@@ -222,10 +222,10 @@ impl<'a> Report<'a> {
 
     fn unmodelled_behaviours(&self) -> Vec<&'static str> {
         let Self { plan, bounds, explored: search_result, .. } = self;
-        let has_unmodelled_sections = !(plan.actions().next().is_none()
+        let has_unmodelled_sections = !(plan.timeline.iter().next().is_none()
             && plan.chaos.is_empty()
             && plan.clients.is_empty()
-            && !plan.has_expectations());
+            && plan.expect.is_empty());
         let possibly_unmodelled = [
             (!search_result.repeats && bounds.copies.unwrap_or(0) == 0, "duplicate messages (see --copies)"),
             (bounds.heartbeats == 0, "heartbeats (see --heartbeats)"),

@@ -8,7 +8,7 @@ use crate::encoding::big_numbers::DecimalString;
 use crate::sections::failure::TraceMode;
 use crate::sections::measures::unit_name;
 use crate::text::format::printable;
-use whitewater_scenario::internal::Quantity;
+use whitewater_scenario::measure::Quantity;
 
 impl Column {
     fn key(self) -> String {

@@ -20,19 +20,17 @@ use crate::subject::Subject;
 use std::collections::BTreeMap;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::Summary;
-use whitewater_scenario::internal::{
-    MeasureName, Measurements, Quantity, RunMeasure, Statistic, VARIANT_PATH, refusal_by_product,
-};
-use whitewater_scenario::measure::{Histogram, Measure};
+use whitewater_scenario::internal::{VARIANT_PATH, refusal_by_product};
+use whitewater_scenario::measure::{Histogram, Measure, Measurements, Quantity, Statistic};
 use whitewater_sim::verdict::Verdict;
 
-const DOWNTIME: MeasureName = MeasureName::PerRun(RunMeasure::Downtime);
-const LONGEST_OUTAGE: MeasureName = MeasureName::PerRun(RunMeasure::LongestOutage);
-const LATENCY: MeasureName = MeasureName::Basic(Measure::CommitLatency);
-const LEADER_CHANGES: MeasureName = MeasureName::PerRun(RunMeasure::LeaderChanges);
+const DOWNTIME: Measure = Measure::Downtime;
+const LONGEST_OUTAGE: Measure = Measure::LongestOutage;
+const LATENCY: Measure = Measure::CommitLatency;
+const LEADER_CHANGES: Measure = Measure::LeaderChanges;
 
 /// What every comparison measures.
-pub const COMPARED_MEASURES: [MeasureName; 4] = [DOWNTIME, LONGEST_OUTAGE, LATENCY, LEADER_CHANGES];
+pub const COMPARED_MEASURES: [Measure; 4] = [DOWNTIME, LONGEST_OUTAGE, LATENCY, LEADER_CHANGES];
 
 const COLUMNS: [Column; 6] = [
     Column { measure: DOWNTIME, percent: None },
@@ -50,7 +48,7 @@ const PERCENTILE_RESOLUTION: f64 = 1.0 / 64.0;
 #[derive(Clone, Debug)]
 pub struct SeedGroups {
     seeds: SeedRange,
-    groups: Vec<BTreeMap<MeasureName, Histogram>>,
+    groups: Vec<BTreeMap<Measure, Histogram>>,
 }
 
 impl SeedGroups {
@@ -63,7 +61,7 @@ impl SeedGroups {
     /// Adds the measures of a run.
     pub fn add(&mut self, verdict: &Verdict) {
         let position = self.seeds.up_to(verdict.seed).map_or(0, SeedRange::count) % self.groups.len() as u128;
-        for (measure, histogram) in Measurements::of_run(&verdict.measures).histograms {
+        for (&measure, histogram) in &verdict.measures.histograms {
             self.groups[position as usize].entry(measure).or_default().merge(histogram);
         }
     }
@@ -95,7 +93,7 @@ impl Variant<'_> {
 /// The mean of a measure, or one of its percentiles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Column {
-    measure: MeasureName,
+    measure: Measure,
     percent: Option<u8>,
 }
 
@@ -137,7 +135,7 @@ struct Row<'a> {
     worst_item: Item,
     /// Whether the product of its preset cannot be configured like this.
     is_refused: bool,
-    measurements: Measurements<'a>,
+    measurements: &'a Measurements,
     cells: Vec<Cell>,
 }
 
@@ -193,7 +191,7 @@ impl Row<'_> {
 
     fn group_values(&self, column: Column) -> impl Iterator<Item = Option<f64>> {
         // No outage is an outage of zero, as in `value`.
-        let value_if_empty = (column.measure == MeasureName::Basic(Measure::Unavailability)).then_some(0.0);
+        let value_if_empty = (column.measure == Measure::Unavailability).then_some(0.0);
         self.variant
             .groups
             .groups
@@ -235,10 +233,10 @@ impl<'a> Comparison<'a> {
             worst_item: worst_item(position),
             is_refused:
                 refusal_by_product(&variant.subject.scenario, variant.subject.seeds.first()).is_some(),
-            measurements: Measurements::new(&variant.summary.measures),
+            measurements: &variant.summary.measures,
             cells: Vec::new(),
         }));
-        let other_measures = MeasureName::all().filter(|measure| {
+        let other_measures = Measure::ALL.into_iter().filter(|measure| {
             !COMPARED_MEASURES.contains(measure)
                 && rows.iter().any(|row| row.measurements.histograms.contains_key(measure))
         });

@@ -12,8 +12,7 @@ use crate::text::format::{escape_xml, pluralize};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::iter::successors;
-use whitewater_scenario::internal::{MeasureName, Quantity};
-use whitewater_scenario::measure::{Histogram, Measure};
+use whitewater_scenario::measure::{Group, Histogram, Measure, Quantity};
 
 const STYLESHEET: &str =
     concat!(include_str!("../../page/base.css"), include_str!("../../page/comparison.css"));
@@ -31,9 +30,9 @@ struct Axis {
 }
 
 impl Axis {
-    fn new(measure: MeasureName, min: u64, max: u64) -> Self {
+    fn new(measure: Measure, min: u64, max: u64) -> Self {
         // Latencies range from a round trip to a whole outage.
-        if measure == MeasureName::Basic(Measure::CommitLatency) {
+        if measure == Measure::CommitLatency {
             let (first, last) = (min.max(1_000).ilog10(), max.max(1_000).ilog10() + 1);
             let ticks = Vec::from_iter((first..=last).map(|power| 10_f64.powi(power as i32)));
             return Self {
@@ -119,7 +118,7 @@ impl Comparison<'_> {
     }
 
     /// One strip per variant. `None` if no variant has a sample.
-    fn chart_html(&self, measure: MeasureName) -> Option<String> {
+    fn chart_html(&self, measure: Measure) -> Option<String> {
         let histograms = || self.rows.iter().filter_map(|row| row.measurements.histograms.get(&measure));
         let (min, max) = (
             histograms().filter_map(|values| values.min()).min()?,
@@ -177,8 +176,8 @@ fn result_html(report: &TestReport) -> String {
 }
 
 /// A variant's histogram, scaled to its highest bar, and its percentiles as text.
-fn strip_html(measure: MeasureName, axis: &Axis, histogram: &Histogram) -> String {
-    let noun = if matches!(measure, MeasureName::PerRun(_)) { "run" } else { "sample" };
+fn strip_html(measure: Measure, axis: &Axis, histogram: &Histogram) -> String {
+    let noun = if measure.group() == Group::PerRun { "run" } else { "sample" };
     let percentiles = [("p50", 50), ("p99", 99), ("max", 100)].into_iter().filter_map(|(label, percent)| {
         Some(format!("{label} {}, ", format_short(measure, histogram.quantile(percent)? as f64)))
     });

@@ -13,7 +13,7 @@ use crate::text::styled::{Style, StyledText, Wrap};
 use crate::text::table::{aligned_rows, column_widths};
 use std::collections::BTreeSet;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
-use whitewater_scenario::internal::{ClientSettings, Statistic, client_settings_of};
+use whitewater_scenario::measure::Statistic;
 
 const WIDTH: usize = 80;
 const MIN_NAME_WIDTH: usize = 10;
@@ -170,10 +170,10 @@ impl Comparison<'_> {
         {
             notes.push((Style::Dim, "A margin needs at least five seeds with downtime.".to_owned()));
         }
-        let settings = Vec::from_iter(
+        let row_thresholds = Vec::from_iter(
             self.rows
                 .iter()
-                .map(|row| client_settings_of(&row.variant.subject.scenario.plan(self.seeds().first()))),
+                .map(|row| row.variant.subject.scenario.plan(self.seeds().first()).outage_threshold),
         );
         let presets = BTreeSet::from_iter(self.rows.iter().filter_map(|row| {
             let subject = &row.variant.subject;
@@ -187,9 +187,12 @@ impl Comparison<'_> {
         if presets.len() <= 2 {
             notes.extend(presets.into_iter().map(|text| (Style::Dim, text)));
         }
-        let thresholds = BTreeSet::from_iter(settings.iter().map(|settings| settings.outage_threshold));
+        let thresholds = BTreeSet::from_iter(row_thresholds.iter().copied());
         let details = || {
-            self.rows.iter().filter_map(|row| row.measurements.details).filter(|details| details.had_requests)
+            self.rows
+                .iter()
+                .filter_map(|row| row.measurements.details.as_ref())
+                .filter(|details| details.had_requests)
         };
         if let Some(start_up) = details().map(|details| details.longest_start_up).max() {
             let threshold = thresholds.first().copied().filter(|_| thresholds.len() == 1);
@@ -201,7 +204,7 @@ impl Comparison<'_> {
             warnings
                 .insert("`outage_threshold` differs, so the rows do not count the same outages".to_owned());
         }
-        for (row, ClientSettings { outage_threshold, .. }) in self.rows.iter().zip(settings) {
+        for (row, outage_threshold) in self.rows.iter().zip(row_thresholds) {
             let plan = row.variant.subject.scenario.plan(self.seeds().first());
             warnings.extend(measure_warnings(&row.measurements, &plan, Some(outage_threshold), false));
             warnings.extend(unmeasured_runs_warning(&row.measurements, row.variant.summary));
@@ -219,7 +222,7 @@ impl Comparison<'_> {
                 warnings.insert("a variant that failed is not compared".to_owned());
             } else if self.rows.len() > 1 && row.is_undecided() {
                 warnings.insert("a variant that is undecided is not compared".to_owned());
-            } else if row.measurements.details.is_some_and(|details| !details.had_requests) {
+            } else if row.measurements.details.as_ref().is_some_and(|details| !details.had_requests) {
                 warnings.insert("outages and latency need `clients`".to_owned());
             }
         }

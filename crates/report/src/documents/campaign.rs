@@ -24,10 +24,10 @@ use std::collections::BTreeMap;
 use whitewater_campaign::fuzz::CauseCounts;
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::internal::UncaughtErrorCounts;
-use whitewater_campaign::internal::{ActionEffects, action_effects, pooled_bounds};
+use whitewater_campaign::internal::{ActionEffects, action_effects};
 use whitewater_campaign::summary::Summary;
 use whitewater_components::internal::ComponentResults;
-use whitewater_scenario::internal::{MeasureBound, Measurements};
+use whitewater_scenario::measure::MeasureBound;
 use whitewater_scenario::plan::Bound;
 
 /// The JSON document with the results of a campaign. When the document is read, `format` and
@@ -257,7 +257,7 @@ fn scenario_json(
         runs: unmet_count.runs,
         first: DecimalString(unmet_count.seed),
     });
-    let measurements = Measurements::new(&summary.measures);
+    let measurements = &summary.measures;
     let histograms = measurements
         .histograms
         .iter()
@@ -274,7 +274,7 @@ fn scenario_json(
         missed: unmet_expectations.collect(),
         bounds: quantile_bounds_json(summary),
         histograms: histograms.collect(),
-        measure_details: measurements.details.map(MeasureDetailsJson::new),
+        measure_details: measurements.details.as_ref().map(MeasureDetailsJson::new),
         per_run: PerRunHistogramsJson::from_histograms(&summary.per_run),
         actions: action_effects(causes, &subject.scenario).cloned(),
         text: subject.scenario.text().to_owned(),
@@ -296,7 +296,7 @@ fn quantile_bounds_json(summary: &Summary) -> Vec<QuantileBoundJson> {
             at_least,
         }
     };
-    pooled_bounds(summary).iter().map(bound_json).collect()
+    summary.bounds.iter().map(bound_json).collect()
 }
 
 /// Converts a failure group to JSON. The path of the group's capsule (saved failing run) is reduced

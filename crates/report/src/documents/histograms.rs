@@ -5,8 +5,7 @@ use crate::encoding::big_numbers::DecimalString;
 use crate::sections::measures::HistogramStats;
 use serde::{Deserialize, Serialize};
 use whitewater_campaign::summary::PerRunHistograms;
-use whitewater_scenario::internal::{LimitCount, landmarks_of, with_landmarks};
-use whitewater_scenario::measure::Histogram;
+use whitewater_scenario::measure::{Histogram, LimitCount, landmarks_of, with_landmarks};
 
 /// The sum and buckets of a histogram. The minimum and maximum are stored in `HistogramStats`.
 #[derive(Serialize, Deserialize)]

@@ -3,7 +3,7 @@
 use crate::encoding::big_numbers::DecimalString;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use whitewater_scenario::internal::{MeasureDetails, MeasureName, RunValue, Statistic};
+use whitewater_scenario::measure::{Measure, MeasureDetails, RunValue, Statistic};
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct MeasureDetailsJson {
@@ -73,7 +73,7 @@ impl MeasureDetailsJson {
     /// The details without their histograms and bounds, which the document lists with the others.
     pub(crate) fn restore(
         &self,
-        parse_measure: fn(&str) -> Result<MeasureName, String>,
+        parse_measure: fn(&str) -> Result<Measure, String>,
     ) -> Result<MeasureDetails, String> {
         let mut details = MeasureDetails {
             had_requests: self.had_requests,

@@ -34,7 +34,7 @@ use whitewater_campaign::internal::declare_saved_expectations;
 use whitewater_campaign::internal::set_action_effects;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
-use whitewater_campaign::summary::{ExpectationCounts, QuantileBound, RunCount, Summary, Totals};
+use whitewater_campaign::summary::{ExpectationCounts, RunCount, Summary, Totals};
 use whitewater_campaign::trail::parse_label;
 use whitewater_campaign::why::Explanation;
 use whitewater_check::internal::exercised::ExercisedChecks;
@@ -42,8 +42,7 @@ use whitewater_check::markers::{Markers, all_markers};
 use whitewater_check::property::Property;
 use whitewater_components::internal::ComponentResults;
 use whitewater_scenario::family::Family;
-use whitewater_scenario::internal::{MeasureBound, MeasureDetails, MeasureName};
-use whitewater_scenario::measure::{Histogram, Measure};
+use whitewater_scenario::measure::{Histogram, Measure, MeasureBound, Measurements};
 use whitewater_scenario::plan::{Bound, EXTERNAL_SYSTEM};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::admin_requests::{AdminCounts, AdminOutcomes};
@@ -312,18 +311,15 @@ fn restore_scenario(
         run.restore(details.get_or_insert_default()).map_err(|key| unknown_name_error("measure", &key))?;
     }
     for json in document.bounds {
-        let MeasureBound { measure, percent, bound } = restore_bound(&json)?;
-        match measure.basic() {
-            Some(measure) => _ = summary.bounds.insert(json.place, QuantileBound { measure, percent, bound }),
-            None => details.get_or_insert_default().bounds.push(MeasureBound { measure, percent, bound }),
-        }
+        summary.bounds.insert(json.place, restore_bound(&json)?);
     }
     let parse_properties =
         |names: &[String]| names.iter().map(|name| parse_property(name)).collect::<Result<Vec<_>, _>>();
     summary.not_observed = parse_properties(&json.not_observed)?;
     summary.waive(&parse_properties(&json.waived)?);
     summary.missed = json.failures.into_iter().next().map(|failure| Box::new(restore_unmet_verdict(failure)));
-    summary.measures = restore_measures(&json.measures, &document.histograms, details)?;
+    summary.measures =
+        Measurements { histograms: restore_histograms(&json.measures, &document.histograms)?, details };
     summary.per_run = document.per_run.restore()?;
     declare_saved_expectations(&mut summary, &subject.scenario, seeds.first());
     Ok((subject, summary))
@@ -399,23 +395,16 @@ fn restore_bound(json: &QuantileBoundJson) -> Result<MeasureBound, String> {
     Ok(MeasureBound { measure: parse_measure(&json.measure)?, percent: json.percent, bound })
 }
 
-fn restore_measures(
+fn restore_histograms(
     measure_stats: &[MeasureStats],
     histograms: &BTreeMap<String, HistogramJson>,
-    mut details: Option<MeasureDetails>,
 ) -> Result<BTreeMap<Measure, Histogram>, String> {
-    let mut measures = Vec::new();
+    let mut measures = BTreeMap::new();
     for MeasureStats { measure: name, numbers: stats, .. } in measure_stats {
         let json = histograms.get(name).ok_or_else(|| unknown_name_error("histogram", name))?;
-        match (parse_measure(name)?, json.restore(name, stats)?) {
-            (MeasureName::Basic(measure), histogram) => measures.push((measure, histogram)),
-            (measure, histogram) => _ = details.get_or_insert_default().histograms.insert(measure, histogram),
-        }
+        measures.insert(parse_measure(name)?, json.restore(name, stats)?);
     }
-    if let Some(details) = details {
-        details.attach_to(&mut measures);
-    }
-    Ok(measures.into_iter().collect())
+    Ok(measures)
 }
 
 /// Rebuilds the result of a run that did not meet one of its scenario's expectations. Only the
@@ -444,7 +433,7 @@ fn restore_unmet_verdict(json: FailureJson) -> Verdict {
         expected: json.expected.into_iter().map(restore_result).collect(),
         not_observed: Vec::new(),
         markers: Markers::default(),
-        measures: Vec::new(),
+        measures: Measurements::default(),
         settling: json.settling,
         stalled: None,
         history: None,
@@ -519,8 +508,8 @@ fn parse_property(name: &str) -> Result<Property, String> {
     name.parse().map_err(|_| unknown_name_error("property", name))
 }
 
-fn parse_measure(name: &str) -> Result<MeasureName, String> {
-    MeasureName::from_name(name).ok_or_else(|| unknown_name_error("measure", name))
+fn parse_measure(name: &str) -> Result<Measure, String> {
+    Measure::from_name(name).ok_or_else(|| unknown_name_error("measure", name))
 }
 
 fn unknown_name_error(kind: &str, name: &str) -> String {

@@ -23,7 +23,6 @@ use whitewater_campaign::internal::{EvaluatedExpectation, ExpectationStatus, eva
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::{Property, PropertyClass};
-use whitewater_scenario::internal::Measurements;
 use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
 
 /// The value of the `format` field in the JSON output of `whitewater run`.
@@ -381,7 +380,7 @@ pub(crate) fn scenario_result_json(
         },
         expectations: expectations_json(subject, summary),
         measures: measure_stats(summary),
-        per_seed: Measurements::new(&summary.measures).details.map(SeedValuesJson::list).unwrap_or_default(),
+        per_seed: summary.measures.details.as_ref().map(SeedValuesJson::list).unwrap_or_default(),
         found: violation_counts(summary),
         not_observed: property_names(&summary.not_observed),
         waived: property_names(&summary.waived),

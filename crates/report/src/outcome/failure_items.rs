@@ -16,7 +16,7 @@ use whitewater_campaign::summary::{RunCount, Summary};
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
 use whitewater_components::internal::ComponentScenario;
-use whitewater_scenario::plan::Expect;
+use whitewater_scenario::plan::Claim;
 use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
@@ -176,10 +176,7 @@ impl FailureItemBuilder<'_> {
         // The summary also counts the violations that the scenario expects, which fail no run.
         let expected = self.subject.scenario.plan(verdict.seed).expect;
         let unexpected = || {
-            self.summary
-                .found
-                .iter()
-                .filter(|(property, _)| !expected.contains(&Expect::Violates(**property)))
+            self.summary.found.iter().filter(|(property, _)| !expected.contains(&Claim::Violates(**property)))
         };
         let most_severe_class = unexpected().map(|(property, _)| property.class()).min();
         let to_item = |(&property, run_count): (&Property, &RunCount)| {

@@ -14,7 +14,6 @@ use std::ops::Range;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::family::Family;
-use whitewater_scenario::internal::action_of;
 use whitewater_scenario::plan::{Action, Plan, TimelineEntry};
 use whitewater_scenario::text::node_ranges;
 use whitewater_sim::decoded::TraceEvent;
@@ -273,7 +272,7 @@ fn fault_events(
                     text = entry.note.as_deref().map_or(format!("action {}", record.a), printable);
                 }
                 text += &suffix;
-                let steers_messages = matches!(action_of(entry), Action::Timeout(_) | Action::Release)
+                let steers_messages = matches!(&entry.act, Action::Timeout(_) | Action::Release)
                     || entry.act.message_selector().is_some();
                 (if steers_messages { Rank::Consequence } else { Rank::Plot }, text)
             }
@@ -365,8 +364,7 @@ fn node_events(records: &[Record], timeline: &[TimelineEntry]) -> BTreeMap<usize
                 (start_steps[slot], first_candidacies[slot]) = (record.step, None);
                 let mut same_time = records[position..].iter().take_while(|later| later.time == record.time);
                 let is_scripted = same_time.any(|later| {
-                    entry_of(later, timeline)
-                        .is_some_and(|entry| matches!(action_of(entry), Action::Restart(_)))
+                    entry_of(later, timeline).is_some_and(|entry| matches!(&entry.act, Action::Restart(_)))
                 });
                 if record.time == 0 && record.a > 0 {
                     add(Rank::Detail, Act::StartWith { entries: record.a });

@@ -24,9 +24,8 @@ use crate::text::format::{format_time, pluralize};
 use crate::text::styled::{Style, StyledText};
 use whitewater_campaign::summary::Summary;
 use whitewater_check::observe::Role;
-use whitewater_scenario::internal::DISRUPTION_OPTION;
-use whitewater_scenario::internal::{ClientRetries, ScenarioExt, client_settings_of, is_set_by_preset};
-use whitewater_scenario::plan::{MEMBERS_OPTION, Plan, Quantifier};
+use whitewater_scenario::internal::{DISRUPTION_OPTION, ScenarioExt, is_set_by_preset};
+use whitewater_scenario::plan::{ClientRetries, MEMBERS_OPTION, Plan, Quantifier};
 use whitewater_scenario::text::node_ranges;
 use whitewater_sim::internal::expectation_title;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, Periods, RunDetails, is_known_failure};
@@ -68,7 +67,7 @@ impl<'a> RunOverview<'a> {
             details.outline.iter().partition(|record| record.what == RecordKind::Committed);
         let recovery_position =
             records.iter().take_while(|record| record.what != RecordKind::Settling).count();
-        let plan = subject.scenario.plan(verdict.seed).without_annotations();
+        let plan = subject.scenario.plan(verdict.seed);
         Some(Self {
             subject,
             summary,
@@ -197,8 +196,7 @@ impl<'a> RunOverview<'a> {
         }
         // A campaign draws every rate, and they would take the room of its events.
         settings.truncate(if chaos.is_empty() { usize::MAX } else { 3 });
-        let region_count =
-            client_settings_of(&self.subject.scenario.plan(self.plan.seed)).geography.regions.len();
+        let region_count = self.subject.scenario.plan(self.plan.seed).geography.regions.len();
         settings.extend((region_count > 0).then(|| pluralize(region_count as u64, "region")));
         settings.extend(describe_preset(&self.subject.scenario, &self.plan, &self.verdict.system));
         let traits = [

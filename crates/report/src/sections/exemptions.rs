@@ -5,7 +5,7 @@ use crate::text::format::printable;
 use crate::text::styled::{Style, StyledText, Wrap};
 use whitewater_check::exemptions::{Cause, Exemptions, FailureFrequency, KnownFailure, Waiver};
 use whitewater_check::property::{Property, PropertyClass};
-use whitewater_scenario::plan::Expect;
+use whitewater_scenario::plan::Claim;
 use whitewater_sim::internal::{ExpectationKind, is_unmet_cause};
 
 /// The maximum number of known failures that are listed individually. Beyond it, only their count
@@ -101,7 +101,7 @@ pub(crate) fn expected_violation_hint(
     let ends_run = property.class() == PropertyClass::Outcome
         && !matches!(property, Property::Progress | Property::Panicked);
     let is_missing =
-        |expectation: &Expect| matches!(expectation, Expect::Violates(other) if !violated.contains(other));
+        |expectation: &Claim| matches!(expectation, Claim::Violates(other) if !violated.contains(other));
     let is_written = subject.scenario.recorded_failure().is_none();
     (ends_run && is_written && subject.scenario.plan(subject.seeds.first()).expect.iter().any(is_missing))
         .then(|| format!("To run past this violation: --waive {}", property.name()))

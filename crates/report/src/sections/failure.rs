@@ -19,7 +19,7 @@ use whitewater_campaign::summary::Summary;
 use whitewater_campaign::why::Explanation;
 use whitewater_check::finding::InvariantViolation;
 use whitewater_check::property::Property;
-use whitewater_scenario::internal::{MeasureBound, Measurements};
+use whitewater_scenario::measure::MeasureBound;
 use whitewater_sim::internal::HasExpectationKind;
 use whitewater_sim::internal::expectation_title;
 use whitewater_sim::internal::{ExpectationKind, unexpected_stall};
@@ -298,7 +298,7 @@ pub(crate) struct OverallMiss {
 }
 
 pub(crate) fn describe_overall_misses(subject: &Subject, summary: &Summary) -> Vec<OverallMiss> {
-    let measurements = Measurements::new(&summary.measures);
+    let measurements = &summary.measures;
     let worst_run = |bound: MeasureBound| {
         let run = measurements.worst_run(bound.statistic()).filter(|_| summary.wanted > 1)?;
         let percentile =

@@ -8,12 +8,8 @@ use crate::text::table::aligned_rows;
 use serde::{Deserialize, Serialize};
 use whitewater_campaign::summary::Summary;
 use whitewater_scenario::draws::Chance;
-use whitewater_scenario::internal::{
-    ClientRetries, DecodedAction, MeasureName, Measurements, Quantity, RunMeasure, Statistic,
-    client_settings_of, timeline_actions,
-};
-use whitewater_scenario::measure::{Histogram, Measure};
-use whitewater_scenario::plan::{Action, Plan, Trigger};
+use whitewater_scenario::measure::{Histogram, Measure, Measurements, Quantity, Statistic};
+use whitewater_scenario::plan::{Action, ClientRetries, Plan, TimelineEntry, Trigger};
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 
 const INDENT: &str = "     ";
@@ -48,7 +44,7 @@ pub(crate) struct HistogramStats {
 }
 
 impl MeasureStats {
-    fn new(measure: MeasureName, histogram: &Histogram) -> Self {
+    fn new(measure: Measure, histogram: &Histogram) -> Self {
         Self {
             measure: measure.name().to_owned(),
             unit: unit_name(measure),
@@ -72,7 +68,7 @@ impl HistogramStats {
 }
 
 /// The unit of a measure's values in JSON.
-pub(crate) fn unit_name(measure: MeasureName) -> &'static str {
+pub(crate) fn unit_name(measure: Measure) -> &'static str {
     match measure.quantity() {
         Quantity::Time => "ns",
         Quantity::PerSecond => "per_second",
@@ -84,8 +80,12 @@ pub(crate) fn unit_name(measure: MeasureName) -> &'static str {
 
 /// Returns the summary statistics of every metric.
 pub(crate) fn measure_stats(summary: &Summary) -> Vec<MeasureStats> {
-    let histograms = Measurements::new(&summary.measures).histograms;
-    histograms.into_iter().map(|(measure, histogram)| MeasureStats::new(measure, histogram)).collect()
+    summary
+        .measures
+        .histograms
+        .iter()
+        .map(|(&measure, histogram)| MeasureStats::new(measure, histogram))
+        .collect()
 }
 
 /// Formats the measures below a scenario's result line, and says what they leave out.
@@ -96,7 +96,7 @@ pub(crate) fn measure_lines(subject: &Subject, summary: &Summary) -> StyledText 
             .iter()
             .for_each(|phrase| _ = output.plain(format!("{INDENT}{phrase}")).end_line());
     } else {
-        output.append(measure_table(&Measurements::new(&summary.measures)));
+        output.append(measure_table(&summary.measures));
     }
     for (style, note) in measure_notes(subject, summary) {
         output.add(style, format!("{INDENT}{note}")).end_line();
@@ -105,7 +105,7 @@ pub(crate) fn measure_lines(subject: &Subject, summary: &Summary) -> StyledText 
 }
 
 /// One row per measure, over all runs.
-fn measure_table(measurements: &Measurements<'_>) -> StyledText {
+fn measure_table(measurements: &Measurements) -> StyledText {
     let mut rows = vec![
         ["measure", "p50", "p90", "p99", "max", "mean", "samples", "worst seed"].map(str::to_owned).to_vec(),
     ];
@@ -142,9 +142,9 @@ fn measure_table(measurements: &Measurements<'_>) -> StyledText {
 
 /// Describes each measure of the only run.
 pub(crate) fn single_run_phrases(summary: &Summary) -> Vec<String> {
-    let measurements = Measurements::new(&summary.measures);
+    let measurements = &summary.measures;
     let results = Vec::from_iter(summary.only.iter().flat_map(|verdict| &verdict.expected));
-    let describe = |(&measure, histogram): (&MeasureName, &&Histogram)| {
+    let describe = |(&measure, histogram): (&Measure, &Histogram)| {
         let value = |percent| format_short(measure, histogram.quantile(percent).unwrap_or_default() as f64);
         // The simulator's own text names the node or the link, and says if the value was still growing.
         let described = results.iter().find(|result| result.kind() == ExpectationKind::Measurement(measure));
@@ -153,7 +153,7 @@ pub(crate) fn single_run_phrases(summary: &Summary) -> Vec<String> {
             (Some(result), _) => format!("max {}", result.measured),
             (None, 0) => absence(measure, &measurements).to_owned(),
             (None, 1) => value(100),
-            (None, count) if measure == MeasureName::Basic(Measure::Unavailability) => {
+            (None, count) if measure == Measure::Unavailability => {
                 format!("p50 {}, max {} ({})", value(50), value(100), pluralize(count, "outage"))
             }
             // The 99th percentile of fewer samples is their max.
@@ -176,10 +176,11 @@ pub(crate) fn single_run_phrases(summary: &Summary) -> Vec<String> {
 }
 
 /// Says why a measure has no values.
-fn absence(measure: MeasureName, measurements: &Measurements<'_>) -> &'static str {
+fn absence(measure: Measure, measurements: &Measurements) -> &'static str {
     if measurements.is_free_of_outages(measure) {
         "no outage"
-    } else if is_seen_by_clients(measure) && measurements.details.is_some_and(|details| !details.had_requests)
+    } else if is_seen_by_clients(measure)
+        && measurements.details.as_ref().is_some_and(|details| !details.had_requests)
     {
         "no samples (it needs `clients`)"
     } else {
@@ -187,18 +188,17 @@ fn absence(measure: MeasureName, measurements: &Measurements<'_>) -> &'static st
     }
 }
 
-fn is_seen_by_clients(measure: MeasureName) -> bool {
+fn is_seen_by_clients(measure: Measure) -> bool {
     matches!(
         measure,
-        MeasureName::PerRun(RunMeasure::Downtime | RunMeasure::LongestOutage)
-            | MeasureName::Basic(Measure::CommitLatency | Measure::Unavailability)
+        Measure::Downtime | Measure::LongestOutage | Measure::CommitLatency | Measure::Unavailability
     )
 }
 
 /// What a reader must know to interpret the measures of outages and latency.
 pub(crate) fn measure_notes(subject: &Subject, summary: &Summary) -> Vec<(Style, String)> {
-    let measurements = Measurements::new(&summary.measures);
-    let Some(details) = measurements.details.filter(|details| details.had_requests) else {
+    let measurements = &summary.measures;
+    let Some(details) = measurements.details.as_ref().filter(|details| details.had_requests) else {
         return Vec::new();
     };
     let plan = subject.scenario.plan(subject.seeds.first());
@@ -209,12 +209,10 @@ pub(crate) fn measure_notes(subject: &Subject, summary: &Summary) -> Vec<(Style,
     if !measurements.histograms.keys().copied().any(is_seen_by_clients) {
         return notes;
     }
-    let settings = client_settings_of(&plan);
-    let has_threshold =
-        [MeasureName::PerRun(RunMeasure::Downtime), MeasureName::Basic(Measure::Unavailability)]
-            .iter()
-            .any(|measure| measurements.histograms.contains_key(measure));
-    let threshold = has_threshold.then_some(settings.outage_threshold);
+    let has_threshold = [Measure::Downtime, Measure::Unavailability]
+        .iter()
+        .any(|measure| measurements.histograms.contains_key(measure));
+    let threshold = has_threshold.then_some(plan.outage_threshold);
     notes.push((Style::Dim, omissions(threshold, details.longest_start_up, summary.totals.runs)));
     notes.extend(
         measure_warnings(&measurements, &plan, threshold, summary.totals.runs <= 1)
@@ -239,25 +237,25 @@ pub(crate) fn omissions(threshold: Option<u64>, longest_start_up: u64, runs: u64
 
 /// Names the settings that make the measures show outages which are none, or only a part of one.
 pub(crate) fn measure_warnings(
-    measurements: &Measurements<'_>,
+    measurements: &Measurements,
     plan: &Plan,
     threshold: Option<u64>,
     has_overview: bool,
 ) -> impl Iterator<Item = String> {
-    let latencies = measurements.histograms.get(&MeasureName::Basic(Measure::CommitLatency));
+    let latencies = measurements.histograms.get(&Measure::CommitLatency);
     // Only then is every request slow, whatever share of them an outage has delayed.
     let all_exceed = |limit: u64| {
         latencies.and_then(|latencies| latencies.quantile(1)).is_some_and(|fastest| fastest > limit)
     };
-    let retries = client_settings_of(plan).retries;
+    let retries = plan.client_retries;
     let is_always_cancelled = retries.takes_nodes_in_turn()
         && plan.clients.iter().map(|group| group.timeout).max().is_some_and(all_exceed);
     let is_always_slow = threshold.is_some_and(all_exceed) && !is_always_cancelled;
-    let start_up = measurements.details.map_or(0, |details| details.longest_start_up);
+    let start_up = measurements.details.as_ref().map_or(0, |details| details.longest_start_up);
     // A fault that lasts for the whole run is a property of the cluster, and is measured after the start-up too.
-    let is_during_start_up = |DecodedAction { action, entry, .. }| {
-        action.is_fault()
-            && !matches!(action, Action::Timeout(_))
+    let is_during_start_up = |entry: &TimelineEntry| {
+        entry.act.is_fault()
+            && !matches!(entry.act, Action::Timeout(_))
             && matches!(entry.due, Trigger::At(time) if time < start_up && (time > 0 || entry.lasts.is_some()))
     };
     let mut links = plan.network.links.iter().map(|(_, _, link)| link).chain([&plan.network.all]);
@@ -272,7 +270,7 @@ pub(crate) fn measure_warnings(
             "nearly every request waits longer than `outage_threshold`; if that is normal, raise it",
         ),
         (
-            timeline_actions(plan).any(is_during_start_up),
+            plan.timeline.iter().any(is_during_start_up),
             "a fault can begin during the start-up, which is not counted; inject it later",
         ),
         (start_up > plan.run_for / 2, "the start-up, which is not counted, can take most of `run_for`"),
@@ -290,7 +288,8 @@ pub(crate) fn measure_warnings(
         ),
         // The overview of a single run says so itself.
         (
-            !has_overview && measurements.details.is_some_and(|details| details.unfinished_outages > 0),
+            !has_overview
+                && measurements.details.as_ref().is_some_and(|details| details.unfinished_outages > 0),
             "some runs end during an outage, which counts only until the end of `run_for`",
         ),
     ];
@@ -299,11 +298,10 @@ pub(crate) fn measure_warnings(
 
 /// Returns true if a client that should cancel its attempts may have timed out. Only a node that forwards requests tells
 /// the attempts apart.
-fn may_accept_late_reply(measurements: &Measurements<'_>, plan: &Plan) -> bool {
-    let settings = client_settings_of(plan);
-    let cancels = settings.retries.takes_nodes_in_turn()
-        || settings.geography.clients.iter().any(|place| place.node.is_some());
-    let latencies = measurements.histograms.get(&MeasureName::Basic(Measure::CommitLatency));
+fn may_accept_late_reply(measurements: &Measurements, plan: &Plan) -> bool {
+    let cancels = plan.client_retries.takes_nodes_in_turn()
+        || plan.geography.clients.iter().any(|place| place.node.is_some());
+    let latencies = measurements.histograms.get(&Measure::CommitLatency);
     let slowest = latencies.and_then(|latencies| latencies.max());
     cancels
         && plan.system.options.get("forward") != Some(&1)
@@ -311,10 +309,10 @@ fn may_accept_late_reply(measurements: &Measurements<'_>, plan: &Plan) -> bool {
 }
 
 /// A run without a request has no downtime, so it neither counts in a mean nor misses a campaign's bound.
-pub(crate) fn unmeasured_runs_warning(measurements: &Measurements<'_>, summary: &Summary) -> Option<String> {
-    let per_run = [RunMeasure::Downtime, RunMeasure::LongestOutage]
+pub(crate) fn unmeasured_runs_warning(measurements: &Measurements, summary: &Summary) -> Option<String> {
+    let per_run = [Measure::Downtime, Measure::LongestOutage]
         .into_iter()
-        .find_map(|measure| measurements.histograms.get(&MeasureName::PerRun(measure)))?;
+        .find_map(|measure| measurements.histograms.get(&measure))?;
     // A run that ends in a violation may have had no time for a request.
     (per_run.count() > 0 && per_run.count() + summary.violated < summary.totals.runs)
         .then(|| "some runs sent no request, so their outages are not measured; send more often".to_owned())
@@ -326,7 +324,7 @@ pub(crate) fn mean(histogram: &Histogram) -> Option<f64> {
 }
 
 /// Formats a value with three significant digits and its unit.
-pub(crate) fn format_short(measure: MeasureName, value: f64) -> String {
+pub(crate) fn format_short(measure: Measure, value: f64) -> String {
     match measure.quantity() {
         Quantity::Time => format_short_time(value),
         Quantity::PerSecond => format!("{}/s", significant_digits(value)),
@@ -383,7 +381,10 @@ mod tests {
      unavailability: no outage
      throughput      98/s  98/s   98/s  98/s   98/s        1
 ";
-        assert_eq!(measure_table(&Measurements::of_run(&measures)).to_string(), expected);
+        assert_eq!(
+            measure_table(&Measurements { histograms: measures.into(), details: None }).to_string(),
+            expected
+        );
     }
 
     #[test]
@@ -395,20 +396,13 @@ mod tests {
 
     #[test]
     fn empty_histogram_stats_serialize_as_null() {
-        let json = serde_json::to_value(MeasureStats::new(
-            MeasureName::Basic(Measure::ElectionTime),
-            &histogram_of([]),
-        ))
-        .unwrap();
+        let json = serde_json::to_value(MeasureStats::new(Measure::ElectionTime, &histogram_of([]))).unwrap();
         assert_eq!(
             (json["count"].as_u64(), json["p50"].is_null(), json["mean"].is_null()),
             (Some(0), true, true)
         );
-        let json = serde_json::to_value(MeasureStats::new(
-            MeasureName::Basic(Measure::ElectionTime),
-            &histogram_of([7, 9]),
-        ))
-        .unwrap();
+        let json =
+            serde_json::to_value(MeasureStats::new(Measure::ElectionTime, &histogram_of([7, 9]))).unwrap();
         assert_eq!(
             (json["least"].as_u64(), json["greatest"].as_u64(), json["mean"].as_u64()),
             (Some(7), Some(9), Some(8))

@@ -9,7 +9,7 @@ use whitewater_sim::internal::NoEffect;
 
 /// Each entry of the timeline and each chaos rule, with its path as `--set` names it.
 pub(crate) fn action_paths(scenario: &Scenario, plan: &Plan) -> impl Iterator<Item = (ActionPlace, String)> {
-    let timeline = (0..plan.actions().count()).map(ActionPlace::Timeline);
+    let timeline = (0..plan.timeline.len()).map(ActionPlace::Timeline);
     timeline
         .chain((0..plan.chaos.len()).map(ActionPlace::Chaos))
         .map(|place| (place, action_path(scenario, place)))
@@ -58,7 +58,7 @@ pub(crate) fn no_effect_warnings(subject: &Subject, effects: &ActionEffects) -> 
 }
 
 fn stale_marker_warning(subject: &Subject, plan: &Plan, index: usize) -> Option<String> {
-    let condition = plan.actions().nth(index)?.trigger()?;
+    let condition = plan.timeline.get(index)?.due.condition()?;
     Some(format!(
         "{} of {} did not wait for `{condition}`: a marker stays true, and its event came before the previous entry. \
          To wait for a new one, write a state such as `leader elected`, or a message as in {MESSAGE_TRIGGER}",
@@ -137,7 +137,7 @@ pub(crate) fn explain_no_effect(action: &IdleAction, plan: &Plan) -> Option<Stri
 fn explain_never_due(place: ActionPlace, plan: &Plan) -> Option<String> {
     // An entry of the timeline that never runs is a failure, which has its own explanation.
     let ActionPlace::Chaos(index) = place else { return None };
-    Some(match plan.chaos.get(index)?.trigger() {
+    Some(match plan.chaos.get(index)?.condition() {
         None => "it was never due; shorten `every`, or lengthen `run_for`".to_owned(),
         Some(condition) => format!("`{condition}` did not become true in time; change `when` or `after`"),
     })

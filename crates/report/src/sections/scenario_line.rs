@@ -7,7 +7,7 @@ use crate::text::styled::{Style, StyledText, Wrap, labeled_list};
 use unicode_width::UnicodeWidthStr;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_check::markers::Marker;
-use whitewater_scenario::plan::Expect;
+use whitewater_scenario::plan::Claim;
 
 /// The widths of the name and seeds columns, which align the result lines of all scenarios.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,8 +133,8 @@ fn status_note(subject: &Subject, summary: &Summary) -> Option<(Style, String)> 
 
 pub(crate) fn expected_violation_note(subject: &Subject) -> Option<String> {
     let plan = subject.scenario.plan(subject.seeds.first());
-    let expected_property = |expectation: &Expect| {
-        if let Expect::Violates(property) = expectation { Some(*property) } else { None }
+    let expected_property = |expectation: &Claim| {
+        if let Claim::Violates(property) = expectation { Some(*property) } else { None }
     };
     let property = plan.expect.iter().find_map(expected_property)?;
     Some(format!("violates {}, as expected", property.name()))

@@ -10,7 +10,6 @@ use whitewater_campaign::group::ShrinkSummary;
 use whitewater_campaign::shrink::{FailingRunSize, ShrinkResult};
 use whitewater_campaign::why::Explanation;
 use whitewater_check::property::Property;
-use whitewater_scenario::internal::message_trigger_of;
 use whitewater_scenario::plan::{Plan, TimelineEntry, Trigger};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::expectations::format_duration;
@@ -36,12 +35,9 @@ pub fn describe_faults(plan: &Plan, timeline_indexes: &[usize]) -> Vec<String> {
 /// Describes a fault and when it happens.
 fn describe_fault(timeline_entry: &TimelineEntry) -> String {
     match &timeline_entry.due {
-        Trigger::At(time) => format!("{} at {}", timeline_entry.act.describe(0), format_duration(*time)),
-        Trigger::When(..) | Trigger::Whenever(..) => {
-            let trigger = message_trigger_of(timeline_entry)
-                .map(ToString::to_string)
-                .or_else(|| Some(timeline_entry.trigger()?.to_string()));
-            format!("{} when {}", timeline_entry.act.describe(0), trigger.unwrap_or_default())
+        Trigger::At(time) => format!("{} at {}", timeline_entry.describe(0), format_duration(*time)),
+        Trigger::When(awaited, _) | Trigger::Whenever(awaited, _) => {
+            format!("{} when {awaited}", timeline_entry.describe(0))
         }
     }
 }

@@ -10,8 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::summary::{ScenarioStatus, Summary, Totals};
 use whitewater_check::markers::{Marker, all_markers};
 use whitewater_scenario::family::Family;
-use whitewater_scenario::internal::{LinkEffect, action_of, chaos_actions};
-use whitewater_scenario::plan::{Action, AdminRequest, Interference, TrafficAction};
+use whitewater_scenario::plan::{Action, AdminRequest, Interference, LinkEffect, TrafficAction};
 
 /// The notable events (coverage markers) that the `Total:` line counts, each with its printed noun.
 const TOTAL_LINE_EVENTS: [(Marker, &str); 4] = [
@@ -160,8 +159,7 @@ pub(crate) fn fault_counts_line(label: &str, totals: &Totals, subjects: &[Subjec
     let mut names_by_kind: BTreeMap<Family, BTreeSet<&str>> = BTreeMap::new();
     for subject in subjects {
         let plan = subject.scenario.plan(subject.seeds.first());
-        let random_actions = chaos_actions(&plan).map(|(_, action)| action);
-        for (kind, name) in plan.actions().map(action_of).chain(random_actions).filter_map(counted_as) {
+        for (kind, name) in plan.actions().filter_map(counted_as) {
             names_by_kind.entry(kind).or_default().insert(name);
         }
     }

@@ -3,7 +3,6 @@
 use crate::sections::preset::validation_notes;
 use crate::subject::Subject;
 use std::slice;
-use whitewater_scenario::internal::{allows_stale_reads, claims_of};
 use whitewater_sim::internal::{
     ExpectationKind, HasExpectationKind, claim_key, has_late_commits, has_late_condition, names_probe,
 };
@@ -46,14 +45,12 @@ pub fn unchecked_in_run(subject: &Subject, verdict: &Verdict) -> Vec<String> {
         }));
         let plan = subject.scenario.plan(verdict.seed);
         let is_missing = |key: &String| verdict.expected.iter().all(|result| result.what != *key);
-        let missing_keys = claims_of(&plan).map(|claim| claim_key(&claim)).filter(is_missing);
+        let missing_keys = plan.expect.iter().map(|claim| claim_key(claim)).filter(is_missing);
         notes.extend(
             missing_keys.map(|key| format!("not checked, because the run ended before it was due: `{key}`")),
         );
     }
-    notes.extend(
-        allows_stale_reads(&subject.scenario.plan(verdict.seed)).then(|| STALE_READS_NOTE.to_owned()),
-    );
+    notes.extend(subject.scenario.plan(verdict.seed).allow_stale_reads.then(|| STALE_READS_NOTE.to_owned()));
     notes.extend(has_late_commits(verdict).then(|| LATE_COMMITS_NOTE.to_owned()));
     notes.extend(has_late_condition(verdict).then(|| LATE_CONDITION_NOTE.to_owned()));
     notes.extend(validation_notes(slice::from_ref(subject)));

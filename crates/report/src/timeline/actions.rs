@@ -5,8 +5,7 @@
 
 use crate::text::format::{format_time, pluralize, printable};
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::internal::{ClientMessage, action_of};
-use whitewater_scenario::plan::{Action, AdminRequest, TimelineEntry, TrafficAction};
+use whitewater_scenario::plan::{Action, AdminRequest, ClientMessage, TimelineEntry, TrafficAction};
 use whitewater_scenario::text::node_ranges;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
@@ -20,12 +19,12 @@ use whitewater_sim::trace::{Record, RecordKind};
 /// author's note. `target_mask` is the bitmask of the nodes that the action affected, or 0 if unknown.
 pub(crate) fn describe_action(action_number: u32, timeline: &[TimelineEntry], target_mask: u64) -> String {
     let timeline_entry = (action_number as usize).checked_sub(1).and_then(|index| timeline.get(index));
-    let Some(TimelineEntry { act: action, lasts: duration, note, .. }) = timeline_entry else {
+    let Some(entry @ TimelineEntry { act: action, lasts: duration, note, .. }) = timeline_entry else {
         return format!("action {action_number}");
     };
     let mut text = format!("action {action_number}");
-    if *action != Action::Nothing {
-        text += &format!(": {}", action.describe(target_mask));
+    if *action != Action::Nothing || !entry.names.is_empty() {
+        text += &format!(": {}", entry.describe(target_mask));
     }
     if let Some(duration) = duration {
         text += &format!(" for {}", format_duration(*duration));
@@ -47,13 +46,13 @@ pub(crate) fn describe_effect(
     let action = &entry.act;
     // A fault leaves no record on a node that has its condition already.
     // The trace of a replacement begins on the leader, not on its target.
-    let is_replacement = matches!(action_of(entry), Action::Administer(_, AdminRequest::ReplaceDisk));
+    let is_replacement = matches!(&entry.act, Action::Administer(_, AdminRequest::ReplaceDisk));
     let nodes =
         report.map(|report| report.nodes).filter(|nodes| *nodes != 0 && (action.can_end() || is_replacement));
     let nodes = nodes.unwrap_or_else(|| target_node_mask(records, record_index, timeline));
     // The remark on a new name says which nodes these are.
     let are_named = report.is_some_and(|report| report.names.iter().any(|(_, named)| *named == nodes));
-    action.describe(if are_named { 0 } else { nodes })
+    entry.describe(if are_named { 0 } else { nodes })
 }
 
 /// What to add to the description of a timeline entry that ran at `time`.
@@ -134,7 +133,7 @@ pub(crate) fn target_node_mask(records: &[Record], record_index: usize, timeline
 
 /// Returns the timeline action that a trace record refers to.
 fn timeline_action<'a>(record: &Record, timeline: &'a [TimelineEntry]) -> Option<&'a Action> {
-    entry_of(record, timeline).map(action_of)
+    entry_of(record, timeline).map(|entry| &entry.act)
 }
 
 /// Returns true if the trace record at `record_index` is an effect, such as a partition, of the
@@ -220,13 +219,7 @@ mod tests {
     use whitewater_sim::trace::PartitionShape;
 
     fn timeline_entry(action: Action, note: Option<&str>) -> TimelineEntry {
-        TimelineEntry {
-            due: Trigger::At(0),
-            act: action,
-            lasts: None,
-            standing: false,
-            note: note.map(str::to_owned),
-        }
+        TimelineEntry { note: note.map(str::to_owned), ..TimelineEntry::new(Trigger::At(0), action) }
     }
 
     fn trace_record(kind: RecordKind, node: u8, a: u32) -> Record {

@@ -222,8 +222,7 @@ mod tests {
     fn run_summary_has_one_event_per_fault_or_election() {
         let action = Action::Isolate(Target::Leader, Direction::Both);
         let note = Some("It is alone.".to_owned());
-        let timeline =
-            [TimelineEntry { due: Trigger::At(0), act: action, lasts: None, standing: false, note }];
+        let timeline = [TimelineEntry { note, ..TimelineEntry::new(Trigger::At(0), action) }];
         let records = [
             trace_record(1, 0, RecordKind::Started),
             trace_record(2, 2, RecordKind::Became(Role::Leader)),

@@ -9,8 +9,8 @@ use whitewater_check::property::Property;
 use whitewater_check::types::{At, NodeId};
 use whitewater_report::subject::{CommandOptions, Subject};
 use whitewater_scenario::family::Family;
-use whitewater_scenario::measure::{Histogram, Measure};
-use whitewater_scenario::plan::{Bound, Expect, Plan};
+use whitewater_scenario::measure::{Histogram, Measure, MeasureBound, Measurements};
+use whitewater_scenario::plan::{Bound, Claim, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
@@ -70,7 +70,7 @@ pub(crate) fn passing_verdict(seed: u64) -> Verdict {
         not_observed: vec![Property::Audit],
         markers: coverage_markers,
         families: [0; Family::COUNT],
-        measures: Vec::new(),
+        measures: Measurements::default(),
         settling: RecoveryOutcome::Settled,
         stalled: None,
         history: None,
@@ -128,7 +128,7 @@ pub(crate) fn verdict_with_elections(seed: u64, election_times_ms: &[u64]) -> Ve
     election_times_ms.iter().for_each(|time_ms| histogram.add(time_ms * 1_000_000));
     let mut verdict = passing_verdict(seed);
     (verdict.families[Family::Crash as usize], verdict.families[Family::Ring as usize]) = (2, 1);
-    verdict.measures = vec![(Measure::ElectionTime, histogram)];
+    verdict.measures.histograms.insert(Measure::ElectionTime, histogram);
     verdict.drawn = vec![("chaos[0].swarm".to_owned(), "crash, ring off".to_owned())];
     verdict
 }
@@ -136,7 +136,7 @@ pub(crate) fn verdict_with_elections(seed: u64, election_times_ms: &[u64]) -> Ve
 /// Summarises `verdicts` for a scenario that expects the median election time, taken over all seeds,
 /// to satisfy `bound`.
 pub(crate) fn summary_with_election_bound(seeds: SeedRange, bound: Bound, verdicts: Vec<Verdict>) -> Summary {
-    let expectation = Expect::Measured { measure: Measure::ElectionTime, percent: 50, bound };
+    let expectation = Claim::Bound(MeasureBound { measure: Measure::ElectionTime, percent: 50, bound });
     let plan = Plan { expect: vec![expectation], free: true, ..test_subject("a", seeds).scenario.plan(1) };
     let mut summary = Summary::for_plan(seeds, &plan);
     for mut verdict in verdicts {

@@ -14,7 +14,7 @@ use crate::file::option_value::OptionValue;
 use crate::file::references::end_named;
 use crate::file::short_names::{KNOWN_OPTIONS, field_names, section_of, sections};
 use crate::file::{ScenarioFile, TimelineEntrySpec};
-use crate::model::measure::catalog::MeasureName;
+use crate::model::measure::Measure;
 use crate::predicate::DEADLINE;
 use crate::syntax::likely_names::likely_names;
 use crate::syntax::spans::{JsonContents, JsonNode};
@@ -187,7 +187,7 @@ impl Mistake<'_> {
         if let Some(help) = self.for_switch(word) {
             return Advice { rewritten: (parent == "disk").then_some("disk"), ..Advice::help(help) };
         }
-        if let Some(measure) = MeasureName::from_name(word).filter(|_| parent == "expect") {
+        if let Some(measure) = Measure::from_name(word).filter(|_| parent == "expect") {
             return Advice::help(for_bound(measure));
         }
         if rewritten.is_some() && word == "region" {
@@ -490,12 +490,12 @@ mod tests {
 
     #[test]
     fn the_bound_of_every_measure_can_be_pasted() {
-        for measure in MeasureName::all() {
+        for measure in Measure::ALL.into_iter() {
             let bound: Value = serde_json::from_str(&for_bound(measure).replacen("expect ", "", 1)).unwrap();
             let mut file =
                 json!({ "version": 1, "name": "a", "nodes": 3, "run_for": "5s", "expect": [bound] });
             file["clients"] = json!([{ "count": 1, "every": "50ms" }]);
-            if measure.of_capacity().is_some() {
+            if measure.needs_capacity() {
                 file["capacity"] = json!({});
             }
             assert_eq!(Scenario::parse("a.json", &file.to_string()).err(), None, "{file}");

@@ -5,7 +5,7 @@ use crate::file::distribution::DistributionSpec;
 use crate::file::probability::Probability;
 use crate::file::random_value::{MaybeRandom, Sampler};
 use crate::file::target::NodeSet;
-use crate::model::client_settings::DEFAULT_CLIENT_TIMEOUT;
+use crate::model::clients::DEFAULT_CLIENT_TIMEOUT;
 use crate::model::plan::{ClientPacing, ClientPlan};
 use crate::random::draws::Chance;
 use crate::syntax::path::JsonPath;

@@ -4,8 +4,8 @@
 //! An invalid predicate is stored as its syntax error instead of failing deserialization. This lets
 //! validation report the exact position inside the string, together with all other errors.
 
-use crate::model::measure::catalog::{MeasureName, Quantity};
-use crate::predicate::{self, CompareOp, NodeGroup, Predicate, SyntaxError};
+use crate::model::measure::{Measure, Quantity};
+use crate::predicate::{self, SyntaxError};
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use std::fmt;
 use whitewater_check::markers::all_markers;
@@ -25,29 +25,7 @@ impl ConditionSpec {
     pub(crate) fn parsed_condition(&self) -> &predicate::Condition {
         self.0.as_ref().expect("a file with a wrong predicate does not become a scenario")
     }
-
-    /// Converts the condition to a [`Predicate`], which supports only part of the condition language.
-    /// Returns `None` if the condition uses other syntax, such as `completed(ID)`.
-    pub(crate) fn as_predicate(&self) -> Option<Predicate> {
-        self.parsed_condition().as_predicate().cloned()
-    }
-
-    /// Returns the condition if it uses syntax that [`Predicate`] does not support, such as
-    /// `completed(ID)`. The caller attaches it to the triggered action as an `AnnotatedAction`.
-    pub(crate) fn extended_condition(&self) -> Option<predicate::Condition> {
-        Some(self.parsed_condition()).filter(|condition| condition.as_predicate().is_none()).cloned()
-    }
-
-    /// The predicate to store in a plan's trigger. If [`Predicate`] cannot represent the condition,
-    /// returns an always-true placeholder, and the action's `AnnotatedAction` wrapper holds the real
-    /// condition.
-    pub(crate) fn predicate_or_placeholder(&self) -> Predicate {
-        self.as_predicate().unwrap_or(ALWAYS_TRUE)
-    }
 }
-
-/// A predicate that holds in every state. A timeline entry that has only `after` waits for it.
-pub const ALWAYS_TRUE: Predicate = Predicate::Count(NodeGroup::Up, CompareOp::AtLeast, 0);
 
 impl<'de> Deserialize<'de> for ConditionSpec {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -67,7 +45,7 @@ impl Visitor<'_> for ConditionVisitor {
     fn visit_str<E: de::Error>(self, text: &str) -> Result<ConditionSpec, E> {
         let parsed = predicate::Condition::parse(text, &coverage_marker_names());
         Ok(ConditionSpec(parsed.map_err(|error| {
-            match text.get(error.at..error.at + error.width).and_then(MeasureName::from_name) {
+            match text.get(error.at..error.at + error.width).and_then(Measure::from_name) {
                 Some(measure) => {
                     SyntaxError { message: "a predicate cannot read a measure".to_owned(), ..error }
                         .with_help(for_bound(measure))
@@ -79,7 +57,7 @@ impl Visitor<'_> for ConditionVisitor {
 }
 
 /// The help for a measure that is written where an expectation or a predicate belongs.
-pub(crate) fn for_bound(measure: MeasureName) -> String {
+pub(crate) fn for_bound(measure: Measure) -> String {
     let bound = match measure.quantity() {
         Quantity::Time => r#""percent": 100, "at_most": "1s""#,
         Quantity::Count => r#""percent": 100, "at_most": 1"#,

@@ -5,11 +5,8 @@ use crate::bytes::Size;
 use crate::duration::DurationSpec;
 use crate::file::condition::ConditionSpec;
 use crate::file::names::PropertyName;
-use crate::model::capacity::CapacityMeasure;
-use crate::model::claims::Claim;
-use crate::model::measure::catalog::{MeasureBound, MeasureName, Quantity};
-use crate::model::plan;
-use crate::model::plan::{Action, AnnotatedAction, Bound, Quantifier, TimelineEntry, Trigger};
+use crate::model::measure::{Group, Measure, MeasureBound, Quantity};
+use crate::model::plan::{Bound, Claim, Quantifier};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::de::{self, Deserializer, IntoDeserializer, Visitor};
@@ -56,7 +53,7 @@ pub(crate) enum Expectation {
 #[schemars(rename = "Measured")]
 pub(crate) struct MeasureBoundSpec {
     /// The measure. It is recorded even if `measure` omits it.
-    pub(crate) what: MeasureName,
+    pub(crate) what: Measure,
     /// The percentile: 0 is the min, 50 the median and 100 the max. Default: 50, but the worst run for the
     /// measures with one value per run other than `throughput`, and 100 for the measures that need `capacity`.
     #[schemars(extend("maximum" = 100))]
@@ -80,7 +77,7 @@ pub(crate) enum MeasureLimit {
 
 impl MeasureLimit {
     /// The limit in the measure's unit, or what is wrong with it.
-    pub(crate) fn value_for(&self, measure: MeasureName) -> Result<u64, String> {
+    pub(crate) fn value_for(&self, measure: Measure) -> Result<u64, String> {
         let wrong_kind = |expected: &str| format!("`{}` is {expected}", measure.name());
         let (wanted, other, expected): (UnitParser, UnitParser, _) = match (measure.quantity(), self) {
             (Quantity::PerSecond | Quantity::Count, Self::Number(number)) => return Ok(*number),
@@ -116,7 +113,7 @@ impl MeasureLimit {
 /// # Errors
 ///
 /// Says what the measure's values look like.
-pub fn parse_measure_value(measure: MeasureName, text: &str) -> Result<u64, String> {
+pub fn parse_measure_value(measure: Measure, text: &str) -> Result<u64, String> {
     let number = serde_json::from_str(text).ok().filter(|_| !text.starts_with('"'));
     number.unwrap_or_else(|| MeasureLimit::Text(text.to_owned())).value_for(measure)
 }
@@ -131,67 +128,42 @@ fn parse_size(text: &str) -> Result<u64, de::value::Error> {
     Size::deserialize(text.into_deserializer()).map(|size| size.0)
 }
 
-impl Expectation {
-    /// Converts the expectation to a `plan::Expect`. Returns `None` if that type cannot represent the
-    /// expectation, in which case `to_timeline_entry` stores it in the plan's timeline.
-    pub(crate) fn resolve(&self) -> Option<plan::Expect> {
-        Some(match self {
-            Self::Violates(property) => plan::Expect::Violates(property.0),
-            Self::LeaderWithin(time) => plan::Expect::LeaderWithin(time.0),
-            Self::CommittedAtLeast(command_count) => plan::Expect::CommittedAtLeast(*command_count),
-            Self::Finally(condition) => plan::Expect::Finally(condition.as_predicate()?),
-            Self::Sometimes(condition) => plan::Expect::Sometimes(condition.as_predicate()?),
-            Self::Never(condition) => plan::Expect::Never(condition.as_predicate()?),
-            Self::BeforeRecovery(_) | Self::Always(_) | Self::Eventually(_) => return None,
-            Self::Measured(_) => {
-                let MeasureBound { measure, percent, bound } = self.measure_bound()?;
-                plan::Expect::Measured { measure: measure.basic()?, percent, bound }
-            }
-        })
-    }
-
-    /// Stores an expectation that `plan::Expect` has no variant for in a timeline entry that runs no
-    /// action, so that it still reaches the simulator. Returns `None` for all other expectations.
-    pub(crate) fn to_timeline_entry(&self) -> Option<TimelineEntry> {
-        let (quantifier, condition) = self.quantifier_and_condition().filter(|_| self.resolve().is_none())?;
-        let expectation = Some((quantifier, condition.parsed_condition().clone()));
-        let action = AnnotatedAction { expectation, ..AnnotatedAction::new(Action::Nothing) }.into_action();
-        Some(TimelineEntry { due: Trigger::At(0), act: action, lasts: None, standing: false, note: None })
-    }
-
-    pub(crate) fn claim(&self) -> Claim {
-        if let Some((quantifier, condition)) =
-            self.quantifier_and_condition().filter(|_| self.resolve().is_none())
-        {
-            return Claim::Condition(quantifier, condition.parsed_condition().clone());
-        }
-        let claim = self.measure_bound().map(Claim::Bound).or_else(|| Some(Claim::from(&self.resolve()?)));
-        claim.expect("`Expect` represents all other expectations")
-    }
-
-    pub(crate) fn measure_bound(&self) -> Option<MeasureBound> {
-        let Self::Measured(MeasureBoundSpec { what: measure, percent, at_most, at_least }) = self else {
-            return None;
-        };
+impl MeasureBoundSpec {
+    fn resolve(&self) -> MeasureBound {
+        let Self { what: measure, percent, at_most, at_least } = self;
         let value = |limit: &MeasureLimit| limit.value_for(*measure).expect("a wrong limit was refused");
         let bound = match (at_most, at_least) {
             (Some(max), _) => Bound::AtMost(value(max)),
             (None, min) => Bound::AtLeast(value(min.as_ref().expect("a missing limit was refused"))),
         };
-        let default_percent = match (measure, bound) {
-            (MeasureName::Basic(_) | MeasureName::TransferTime, _) => 50,
+        let default_percent = match (measure.group(), bound) {
+            (Group::Samples, _) => 50,
             // A limit on downtime is meant for every run, not for half of them.
-            (MeasureName::PerRun(_), Bound::AtMost(_)) => 100,
-            (MeasureName::PerRun(_), Bound::AtLeast(_)) => 0,
+            (Group::PerRun, Bound::AtMost(_)) => 100,
+            (Group::PerRun, Bound::AtLeast(_)) => 0,
             // The median link is an idle one between followers, so a bound on it would say nothing.
-            (MeasureName::Capacity(_), _) => 100,
+            (Group::Capacity, _) => 100,
         };
-        Some(MeasureBound { measure: *measure, percent: percent.unwrap_or(default_percent) as u8, bound })
+        MeasureBound { measure: *measure, percent: percent.unwrap_or(default_percent) as u8, bound }
     }
+}
 
-    pub(crate) fn capacity_bound(&self) -> Option<(CapacityMeasure, u8, Bound)> {
-        let MeasureBound { measure, percent, bound } = self.measure_bound()?;
-        Some((measure.of_capacity()?, percent, bound))
+impl Expectation {
+    pub(crate) fn claim(&self) -> Claim {
+        let claim =
+            |quantifier, spec: &ConditionSpec| Claim::Condition(quantifier, spec.parsed_condition().clone());
+        match self {
+            Self::Violates(property) => Claim::Violates(property.0),
+            Self::LeaderWithin(time) => Claim::LeaderWithin(time.0),
+            Self::CommittedAtLeast(count) => Claim::CommittedAtLeast(*count),
+            Self::Finally(spec) => claim(Quantifier::Finally, spec),
+            Self::BeforeRecovery(spec) => claim(Quantifier::BeforeRecovery, spec),
+            Self::Sometimes(spec) => claim(Quantifier::Sometimes, spec),
+            Self::Never(spec) => claim(Quantifier::Never, spec),
+            Self::Always(spec) => claim(Quantifier::Always, spec),
+            Self::Eventually(spec) => claim(Quantifier::Eventually, spec),
+            Self::Measured(spec) => Claim::Bound(spec.resolve()),
+        }
     }
 
     pub(crate) fn quantifier_and_condition(&self) -> Option<(Quantifier, &ConditionSpec)> {

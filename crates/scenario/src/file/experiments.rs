@@ -5,8 +5,7 @@ use crate::file::ScenarioFile;
 use crate::file::action::Action;
 use crate::file::preset::{Preset, SECOND};
 use crate::model::action::degradation::LinkEffect;
-use crate::model::annotations::{chaos_actions, timeline_actions};
-use crate::model::client_settings::ClientRetries;
+use crate::model::clients::ClientRetries;
 use crate::model::plan::{self, LinkPlan, Plan, Target, TrafficAction};
 use crate::random::draws::Chance;
 use whitewater_check::types::Nanos;
@@ -86,9 +85,7 @@ fn uncovered_settings(preset: Preset, file: &ScenarioFile, plan: &Plan) -> Vec<S
 
 /// For at least one product, each of these has a row in the report that is missed, or that misjudges the elections.
 fn misses(preset: Preset, file: &ScenarioFile, plan: &Plan) -> Vec<String> {
-    let actions = || {
-        timeline_actions(plan).map(|entry| entry.action).chain(chaos_actions(plan).map(|(_, action)| action))
-    };
+    let actions = || plan.actions();
     let loses_packets = |action: &plan::Action| {
         let plan::Action::Traffic(TrafficAction::Links(fault)) = action else { return false };
         matches!(&fault.effect, LinkEffect::Slow(slowdown) if slowdown.loss != Chance::NEVER)

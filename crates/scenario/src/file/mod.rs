@@ -52,8 +52,8 @@ use crate::file::system::SystemSpec;
 use crate::file::target::{NodeSet, TargetSpec};
 use crate::file::trigger::{MessageTriggerSpec, WhenSpec};
 use crate::model::action::node_names::NodeNames;
-use crate::model::client_settings::ClientRetries;
-use crate::model::measure::catalog::MeasureName;
+use crate::model::clients::ClientRetries;
+use crate::model::measure::Measure;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -146,7 +146,7 @@ pub(crate) struct ScenarioFile {
     /// The measures to record.
     #[serde(default)]
     #[schemars(extend("uniqueItems" = true))]
-    pub(crate) measure: Vec<MeasureName>,
+    pub(crate) measure: Vec<Measure>,
     /// Outages longer than this count as downtime, and are drawn. Default: 150ms.
     pub(crate) outage_threshold: Option<DurationSpec>,
     /// Additional assertions about the run.
@@ -202,9 +202,11 @@ impl ScenarioFile {
 
     /// Adds each measure that has a bound to those that are recorded.
     pub(crate) fn record_bounded_measures(&mut self) {
-        for bound in self.expect.iter().filter_map(Expectation::measure_bound) {
-            if !self.measure.contains(&bound.measure) {
-                self.measure.push(bound.measure);
+        for expectation in &self.expect {
+            if let Expectation::Measured(bound) = expectation
+                && !self.measure.contains(&bound.what)
+            {
+                self.measure.push(bound.what);
             }
         }
     }

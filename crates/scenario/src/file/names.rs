@@ -1,6 +1,6 @@
 //! Deserializes the names of checked properties and of measures (metrics) in a scenario file.
 
-use crate::model::measure::catalog::MeasureName;
+use crate::model::measure::Measure;
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use std::fmt;
 use whitewater_check::property::Property;
@@ -17,9 +17,9 @@ impl<'de> Deserialize<'de> for PropertyName {
     }
 }
 
-impl<'de> Deserialize<'de> for MeasureName {
+impl<'de> Deserialize<'de> for Measure {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let valid_names = Self::all().map(Self::name).collect();
+        let valid_names = Self::ALL.into_iter().map(Self::name).collect();
         // Reports print the names with spaces.
         let lookup = |name: &str| Self::from_name(&name.replace(' ', "_"));
         deserializer.deserialize_str(NameVisitor { name_category: "measure", valid_names, lookup })

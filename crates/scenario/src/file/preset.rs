@@ -1,6 +1,6 @@
 //! Presets: the defaults that make the built-in Raft behave like a product. `docs/reference/deployments.md` gives the source of each.
 
-use crate::model::client_settings::ClientRetries;
+use crate::model::clients::ClientRetries;
 use crate::model::plan::Timing;
 use schemars::JsonSchema;
 use serde::Deserialize;

@@ -6,25 +6,23 @@
 use crate::duration::DurationSpec;
 use crate::family::Family;
 use crate::file::action::allow_undetected_loss;
-use crate::file::condition::{ALWAYS_TRUE, ConditionSpec};
 use crate::file::distribution::DistributionSpec;
 use crate::file::expect::Expectation;
 use crate::file::probability::Probability;
 use crate::file::random_value::{MaybeRandom, Sampler};
+use crate::file::trigger::WhenSpec;
 use crate::file::{
     ChaosSpec, ClockSpec, CrashMode, FaultChoice, InitialStateSpec, LinkOverride, NetworkSpec, ScenarioFile,
     SeedMode, TimelineEntrySpec,
 };
-use crate::model::annotations::PlanSettings;
-use crate::model::capacity::CapacityPlan;
-use crate::model::client_settings::{ClientSettings, DEFAULT_OUTAGE_THRESHOLD};
+use crate::model::clients::DEFAULT_OUTAGE_THRESHOLD;
 use crate::model::geography::Geography;
 use crate::model::plan;
 use crate::model::plan::{
-    AnnotatedAction, ChaosTrigger, ClockPlan, DiskPlan, InitialState, LinkPlan, NetworkPlan, Plan,
+    Awaited, ChaosTrigger, Claim, ClockPlan, DiskPlan, InitialState, LinkPlan, NetworkPlan, Plan,
     TimelineEntry, Timing, Trigger,
 };
-use crate::predicate::ALWAYS_FALSE;
+use crate::predicate::Condition;
 use crate::random::distribution::Distribution;
 use crate::random::draws::Chance;
 use crate::syntax::path::JsonPath;
@@ -86,12 +84,20 @@ impl ScenarioFile {
             chaos: resolve_each(&self.chaos, &root_path.field("chaos"), |chaos_spec, path| {
                 chaos_spec.resolve(sampler, path)
             }),
-            measures: self.measure.iter().filter_map(|measure| measure.basic()).collect(),
+            capacity: self.capacity.as_ref().map(|capacity| {
+                capacity.resolve(sampler, &root_path.field("capacity"), self.found.is_some())
+            }),
+            client_retries: self.retries(),
+            geography,
+            compose_faults: self.composes_faults(),
+            allow_stale_reads: self.allow_stale_reads,
+            measures: self.measure.clone(),
+            outage_threshold: self.outage_threshold.map_or(DEFAULT_OUTAGE_THRESHOLD, |threshold| threshold.0),
             expect: self
                 .expect
                 .iter()
-                .filter_map(Expectation::resolve)
-                .filter(|expectation| self.network.can_meet_expectation(expectation))
+                .map(Expectation::claim)
+                .filter(|claim| self.network.can_meet(claim))
                 .collect(),
             free: self.seeds == SeedMode::Free,
             drawn: Vec::new(),
@@ -99,15 +105,7 @@ impl ScenarioFile {
         if self.beyond_raft {
             plan.actions_mut().for_each(allow_undetected_loss);
         }
-        plan.timeline.extend(self.expect.iter().filter_map(Expectation::to_timeline_entry));
-        let settings = PlanSettings {
-            clients: self.resolve_client_settings(geography),
-            capacity: self.resolve_capacity(sampler, root_path),
-            has_partial_writes: self.disk.partial_writes,
-            composes_faults: self.composes_faults(),
-            allows_stale_reads: self.allow_stale_reads,
-        };
-        settings.store_in(&mut plan);
+        plan.reset_idle_settings();
         plan.drawn = std::mem::replace(sampler, Sampler::new(seed)).into_sampled_values();
         if self.timeline.iter().any(|entry| entry.origin.1.is_some()) {
             // The actions of a list share the times of their entry.
@@ -131,28 +129,8 @@ impl ScenarioFile {
                 CrashMode::All => plan::CrashMode::All,
                 CrashMode::Any => plan::CrashMode::Any,
             },
+            partial_writes: self.disk.partial_writes,
         }
-    }
-
-    fn resolve_client_settings(&self, geography: Geography) -> ClientSettings {
-        let bounds = self.expect.iter().filter_map(Expectation::measure_bound);
-        ClientSettings {
-            retries: self.retries(),
-            geography,
-            outage_threshold: self.outage_threshold.map_or(DEFAULT_OUTAGE_THRESHOLD, |threshold| threshold.0),
-            measures: self.measure.iter().copied().filter(|measure| measure.is_client_setting()).collect(),
-            bounds: bounds.filter(|bound| bound.measure.is_client_setting()).collect(),
-        }
-    }
-
-    fn resolve_capacity(&self, sampler: &mut Sampler, root_path: &JsonPath<'_>) -> Option<CapacityPlan> {
-        let capacity =
-            self.capacity.as_ref()?.resolve(sampler, &root_path.field("capacity"), self.found.is_some());
-        Some(CapacityPlan {
-            measures: self.measure.iter().filter_map(|measure| measure.of_capacity()).collect(),
-            bounds: self.expect.iter().filter_map(Expectation::capacity_bound).collect(),
-            ..capacity
-        })
     }
 
     fn resolve_timing(&self, sampler: &mut Sampler, root_path: &JsonPath<'_>) -> Timing {
@@ -251,8 +229,8 @@ impl NetworkSpec {
     /// Returns false if the network is ordered (like TCP) and the expectation requires a reordered or
     /// duplicated message. The caller drops such expectations, so that any scenario can also run over
     /// ordered connections.
-    pub(crate) fn can_meet_expectation(&self, expectation: &plan::Expect) -> bool {
-        !self.in_order || !expectation.expects_coverage_marker(&[Marker::Overtaken, Marker::Duplicate])
+    pub(crate) fn can_meet(&self, claim: &Claim) -> bool {
+        !self.in_order || !claim.expects_marker(&[Marker::Overtaken, Marker::Duplicate])
     }
 }
 
@@ -323,33 +301,28 @@ impl TimelineEntrySpec {
             sample_duration("after", &self.after),
             sample_duration("for", &self.lasts),
         );
-        let predicate = self.condition().map_or(ALWAYS_FALSE, ConditionSpec::predicate_or_placeholder);
-        let trigger = match &self.when {
-            None => start_time.map_or(Trigger::When(ALWAYS_TRUE, delay.unwrap_or(0)), Trigger::At),
-            Some(_) if self.waits => Trigger::When(predicate, delay.unwrap_or(0)),
-            Some(_) => Trigger::Whenever(predicate, delay.unwrap_or(0)),
-        };
         let action = self.act.as_ref().map_or(plan::Action::Nothing, |action| match self.origin.1 {
             None => action.resolve(sampler, &path.field("do")),
             Some(position) => action.resolve(sampler, &path.field("do").item(position)),
         });
-        let condition = self.condition().and_then(ConditionSpec::extended_condition);
-        let action = AnnotatedAction {
-            id: self.id.clone(),
-            names: self.names.clone(),
-            trigger_condition: condition,
-            trigger_message: self
-                .awaited_message()
-                .map(|message| message.resolve(sampler, &path.field("when"))),
-            ..AnnotatedAction::new(action)
-        }
-        .into_action();
+        let awaited = self.when.as_ref().map(|when| match when {
+            WhenSpec::Condition(condition) => Awaited::Condition(condition.parsed_condition().clone()),
+            WhenSpec::Message(message) => Awaited::Message(message.resolve(sampler, &path.field("when"))),
+        });
+        let delay = delay.unwrap_or(0);
+        let trigger = match awaited {
+            None => start_time.map_or(Trigger::When(Condition::ALWAYS.into(), delay), Trigger::At),
+            Some(awaited) if self.waits => Trigger::When(awaited, delay),
+            Some(awaited) => Trigger::Whenever(awaited, delay),
+        };
         TimelineEntry {
             due: trigger,
             act: action,
             lasts: duration,
             standing: self.standing,
             note: self.note.clone(),
+            id: self.id.clone(),
+            names: self.names.clone(),
         }
     }
 }
@@ -364,7 +337,7 @@ impl ChaosSpec {
                 INFINITE_INTERVAL,
             )),
             Some(condition) => ChaosTrigger::When(
-                condition.predicate_or_placeholder(),
+                condition.parsed_condition().clone(),
                 resolve_distribution(sampler, &path.field("after"), self.after.as_ref(), ZERO_DELAY_RANGE),
             ),
         };
@@ -372,15 +345,6 @@ impl ChaosSpec {
             resolve_each(&self.pick, &path.field("pick"), |choice, path| choice.resolve(sampler, path));
         if self.swarm {
             apply_swarm_testing(&mut fault_choices, sampler, &path.field("swarm"));
-        }
-        let condition = self.when.as_ref().and_then(ConditionSpec::extended_condition);
-        for (choice, FaultChoice { names, .. }) in fault_choices.iter_mut().zip(&self.pick) {
-            if condition.is_some() || !names.is_empty() {
-                let action = AnnotatedAction::new(choice.act.clone());
-                choice.act =
-                    AnnotatedAction { trigger_condition: condition.clone(), names: names.clone(), ..action }
-                        .into_action();
-            }
         }
         plan::Chaos { pace: trigger, pick: fault_choices }
     }
@@ -413,6 +377,7 @@ impl FaultChoice {
             weight: self.weight as u32,
             act: self.act.resolve(sampler, &path.field("do")),
             lasts: self.lasts.as_ref().map(|duration| duration.resolve(sampler, &path.field("for"))),
+            names: self.names.clone(),
         }
     }
 }

@@ -24,7 +24,7 @@ use crate::file::target::{
     HALVES_KEYWORD, LEADER_REGION, NODE_FIELDS, NodeSet, REST_KEYWORDS, TARGET_ROLES, TargetSpec,
 };
 use crate::file::{MAX_KEYS, ScenarioFile};
-use crate::model::measure::catalog::MeasureName;
+use crate::model::measure::Measure;
 use schemars::transform::{Transform, transform_subschemas};
 use schemars::{JsonSchema, Schema, SchemaGenerator, generate::SchemaSettings, json_schema};
 use serde_json::{Value, json};
@@ -100,7 +100,7 @@ fn add_other_spellings(schema: &mut Value) {
     }
     schema["patternProperties"] = short_names;
     let spaced_measures = Vec::from_iter(
-        MeasureName::all().map(|measure| measure.to_string()).filter(|name| name.contains(' ')),
+        Measure::ALL.into_iter().map(|measure| measure.to_string()).filter(|name| name.contains(' ')),
     );
     for (alternatives, other) in [
         ("/$defs/OpenTime/anyOf", range_schema()),
@@ -454,7 +454,7 @@ impl JsonSchema for PropertyName {
     }
 }
 
-impl JsonSchema for MeasureName {
+impl JsonSchema for Measure {
     fn schema_name() -> Cow<'static, str> {
         "Measure".into()
     }
@@ -462,7 +462,7 @@ impl JsonSchema for MeasureName {
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         let measure_schema =
             |measure: Self| json!({"const": measure.name(), "description": measure.description()});
-        let variants: Vec<Value> = Self::all().map(measure_schema).collect();
+        let variants: Vec<Value> = Self::ALL.into_iter().map(measure_schema).collect();
         json_schema!({"description": "A quantity recorded during a run.", "oneOf": variants})
     }
 }

@@ -5,9 +5,8 @@
 use crate::file::TimelineEntrySpec;
 use crate::file::capsule::RecordedFailure;
 use crate::file::exemptions::write_exemptions;
-use crate::model::annotations::{capacity_of, client_settings_of, composes_faults, has_node_faults};
 use crate::model::capacity::CapacityPlan;
-use crate::model::client_settings::ClientRetries;
+use crate::model::clients::ClientRetries;
 use crate::model::disruption::{DISRUPTION_OPTION, value_to_state};
 use crate::model::per_node::{join_bugs, split_node_prefix, with_node_prefix};
 use crate::model::plan::{Plan, SystemConfig};
@@ -51,7 +50,7 @@ pub(crate) fn text_with_sampled_values(
         json.set_field("compose_faults", composes, "run_for");
     }
     if let Some(overtaking) =
-        capacity_of(plan).and_then(|capacity| overtaking_to_json(capacity, failure.is_some()))
+        plan.capacity.as_ref().and_then(|capacity| overtaking_to_json(capacity, failure.is_some()))
         && let Some(capacity) = json.field_mut("capacity")
     {
         capacity.set_field("overtaking", overtaking, "disk_rate");
@@ -90,15 +89,15 @@ fn expanded_paths(path: &str, timeline: &[TimelineEntrySpec]) -> Vec<String> {
 /// The `client_retries` to write for `plan`, if any. A file for one run always states it, because its default
 /// depends on fields that are often edited.
 pub(crate) fn retries_to_json(plan: &Plan, is_one_run: bool) -> Option<Json> {
-    let retries = client_settings_of(plan).retries;
+    let retries = plan.client_retries;
     let is_needed = is_one_run || retries != ClientRetries::default();
     (is_needed && !plan.clients.is_empty()).then(|| Json::string(retries.name()))
 }
 
 /// The `compose_faults` to write for `plan`, if any. A capsule states it wherever it matters.
 pub(crate) fn compose_faults_to_json(plan: &Plan, is_capsule: bool) -> Option<Json> {
-    let composes = composes_faults(plan);
-    (!composes || is_capsule && has_node_faults(plan)).then(|| Json::Scalar(composes.to_string()))
+    let composes = plan.compose_faults;
+    (!composes || is_capsule && plan.has_node_faults()).then(|| Json::Scalar(composes.to_string()))
 }
 
 /// The `overtaking` to write, if any. A capsule always states it.

@@ -1,17 +1,14 @@
-//! Reads and removes a plan's expectations. `Plan` is frozen, so they are stored in four places: [`Plan::expect`], entries
-//! of the timeline, the clients' settings and the capacity.
+//! What a scenario expects of its runs, in addition to the properties that are always checked.
 
-use crate::model::annotations::{
-    DecodedEntry, PlanSettings, capacity_of, client_settings_of, timeline_entries,
-};
-use crate::model::measure::catalog::{MeasureBound, MeasureName};
-use crate::model::plan::{Expect, Plan, Quantifier};
+use crate::model::measure::MeasureBound;
+use crate::model::plan::Plan;
 use crate::predicate::Condition;
+use whitewater_check::markers::Marker;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
 
 /// What an expectation says.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Claim {
     /// The run violates this property.
     Violates(Property),
@@ -31,76 +28,65 @@ impl Claim {
     pub fn spans_seeds(&self) -> bool {
         match self {
             Self::Condition(quantifier, _) => *quantifier == Quantifier::Sometimes,
-            Self::Bound(bound) => bound.measure.of_capacity().is_none(),
+            Self::Bound(bound) => !bound.measure.needs_capacity(),
             Self::Violates(_) | Self::LeaderWithin(_) | Self::CommittedAtLeast(_) => false,
         }
     }
-}
 
-impl From<&Expect> for Claim {
-    fn from(expectation: &Expect) -> Self {
-        match expectation {
-            Expect::Violates(property) => Self::Violates(*property),
-            Expect::LeaderWithin(time) => Self::LeaderWithin(*time),
-            Expect::CommittedAtLeast(count) => Self::CommittedAtLeast(*count),
-            Expect::Finally(predicate) => Self::Condition(Quantifier::Finally, predicate.clone().into()),
-            Expect::Sometimes(predicate) => Self::Condition(Quantifier::Sometimes, predicate.clone().into()),
-            Expect::Never(predicate) => Self::Condition(Quantifier::Never, predicate.clone().into()),
-            &Expect::Measured { measure, percent, bound } => {
-                Self::Bound(MeasureBound { measure: MeasureName::Basic(measure), percent, bound })
-            }
-        }
+    /// Returns true for a `sometimes` of one of these markers.
+    pub(crate) fn expects_marker(&self, markers: &[Marker]) -> bool {
+        let Self::Condition(Quantifier::Sometimes, Condition::Marker { name, .. }) = self else {
+            return false;
+        };
+        markers.iter().any(|marker| marker.name() == *name)
     }
 }
 
-/// Every expectation of the plan, in the order in which a run lists their results.
-pub fn claims_of(plan: &Plan) -> impl Iterator<Item = Claim> {
-    let conditions = plan
-        .expected_conditions()
-        .map(|(quantifier, condition)| Claim::Condition(*quantifier, condition.clone()));
-    let capacity_bounds = capacity_of(plan).into_iter().flat_map(|capacity| &capacity.bounds).map(
-        |&(measure, percent, bound)| MeasureBound { measure: MeasureName::Capacity(measure), percent, bound },
-    );
-    let bounds = client_settings_of(plan).bounds.into_iter().chain(capacity_bounds);
-    plan.expect.iter().map(Claim::from).chain(conditions).chain(bounds.map(Claim::Bound))
+/// When an expectation's condition is evaluated during a run, and what result is required.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Quantifier {
+    /// The condition must hold at the end of the run.
+    Finally,
+    /// The condition must hold after at least one step. With many seeds, one such run is enough.
+    Sometimes,
+    /// The condition must be false after every step.
+    Never,
+    /// The condition must hold at the end of `run_for`, before the recovery check.
+    BeforeRecovery,
+    /// The condition must hold after every step of `run_for`.
+    Always,
+    /// The condition must hold at the end of `run_for`, or else once the faults have ended. Holding earlier does not count,
+    /// because a condition such as `logs equal` holds before the first fault of any run.
+    Eventually,
 }
 
-/// Removes the expectations for which `keep` returns false.
-pub fn retain_claims(plan: &mut Plan, keep: impl Fn(&Claim) -> bool) {
-    plan.expect.retain(|expectation| keep(&expectation.into()));
-    let is_entry_kept = |entry| match entry {
-        DecodedEntry::Expectation(quantifier, condition) => {
-            keep(&Claim::Condition(quantifier, condition.clone()))
+impl Quantifier {
+    /// The quantifier's keyword in a scenario file, such as `"finally"`.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Finally => "finally",
+            Self::Sometimes => "sometimes",
+            Self::Never => "never",
+            Self::BeforeRecovery => "before_recovery",
+            Self::Always => "always",
+            Self::Eventually => "eventually",
         }
-        DecodedEntry::Action(_) | DecodedEntry::Setting => true,
-    };
-    let mut kept_entries = Vec::from_iter(timeline_entries(plan).map(is_entry_kept)).into_iter();
-    plan.timeline.retain(|_| kept_entries.next() == Some(true));
-    for capacity in
-        plan.actions_mut().filter_map(|action| action.as_annotated_action_mut()?.capacity.as_mut())
-    {
-        capacity.bounds.retain(|&(measure, percent, bound)| {
-            keep(&Claim::Bound(MeasureBound { measure: MeasureName::Capacity(measure), percent, bound }))
-        });
-    }
-    let mut settings = client_settings_of(plan);
-    if !settings.bounds.is_empty() {
-        settings.bounds.retain(|bound| keep(&Claim::Bound(*bound)));
-        PlanSettings::update(plan, |stored| stored.clients = settings);
     }
 }
 
 impl Plan {
-    /// Returns true if the plan has any expectation, either in [`Plan::expect`] or stored in the timeline.
-    #[must_use]
-    pub fn has_expectations(&self) -> bool {
-        claims_of(self).next().is_some()
+    /// The bounds on measures that the plan expects.
+    pub fn bounds(&self) -> impl Iterator<Item = MeasureBound> {
+        self.expect
+            .iter()
+            .filter_map(|claim| if let Claim::Bound(bound) = claim { Some(*bound) } else { None })
     }
 
     /// Removes all expectations.
     #[must_use]
     pub fn without_expectations(mut self) -> Self {
-        retain_claims(&mut self, |_| false);
+        self.expect.clear();
         self
     }
 
@@ -109,7 +95,7 @@ impl Plan {
     #[must_use]
     pub fn without_cross_seed_expectations(mut self) -> Self {
         if self.free {
-            retain_claims(&mut self, |claim| !claim.spans_seeds());
+            self.expect.retain(|claim| !claim.spans_seeds());
         }
         self
     }

@@ -3,20 +3,27 @@
 //! The scenario module builds plans from files, and tests build them directly. Only per-event
 //! values, such as latencies, random faults and targets, are still sampled during the run.
 
+pub use crate::model::action::degradation::{LinkEffect, LinkFault, Slowdown};
+pub use crate::model::action::message_trigger::{MessageStage, MessageTrigger};
+pub use crate::model::action::node_names::{NodeNames, NodeReference, TargetField};
+pub use crate::model::action::traffic::ClientMessage;
 pub use crate::model::action::{
-    Action, AdminRequest, AnnotatedAction, Direction, Endpoint, Interference, LateMessagePlan, LossDetection,
-    MembershipChange, MessageFilter, MessageSelector, Nth, Quantifier, ScriptedRequest, Target, Throttle,
-    TrafficAction,
+    Action, AdminRequest, Direction, Endpoint, Interference, LateMessagePlan, LossDetection,
+    MembershipChange, MessageFilter, MessageSelector, Nth, ScriptedRequest, Target, Throttle, TrafficAction,
 };
-
 pub use crate::model::bound::Bound;
+pub use crate::model::capacity::CapacityPlan;
+pub use crate::model::claims::{Claim, Quantifier};
+pub use crate::model::clients::{ClientRetries, DEFAULT_CLIENT_TIMEOUT, DEFAULT_OUTAGE_THRESHOLD};
+pub use crate::model::geography::{ClientPlace, Geography};
+pub use crate::model::timeline::{Awaited, Chaos, ChaosTrigger, FaultChoice, TimelineEntry, Trigger};
 
+use crate::model::action::Family;
 use crate::model::measure::Measure;
-use crate::predicate::Predicate;
+use crate::predicate::StateDependencies;
 use crate::random::distribution::Distribution;
 use crate::random::draws::Chance;
 use std::collections::BTreeMap;
-use std::fmt;
 use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Nanos, Term};
@@ -53,17 +60,26 @@ pub struct Plan {
     pub stored: Vec<InitialState>,
     /// The client workload.
     pub clients: Vec<ClientPlan>,
-    /// The scripted actions, followed by entries that only store the expectations and settings for which a plan has no
-    /// field, such as `always` and `capacity`. Clearing or replacing this list deletes those too. To remove only actions,
-    /// use [`Plan::retain_actions`].
+    /// How the clients look for the leader.
+    pub client_retries: ClientRetries,
+    /// Where the nodes and the clients are.
+    pub geography: Geography,
+    /// The sizes and rates, if the run models them.
+    pub capacity: Option<CapacityPlan>,
+    /// False if the end of a fault also ends the similar faults of its nodes.
+    pub compose_faults: bool,
+    /// Whether reads may be stale once a clock has broken the assumption of leases.
+    pub allow_stale_reads: bool,
+    /// The scripted actions. Traces number them in this order.
     pub timeline: Vec<TimelineEntry>,
     /// The sources of random faults, each with its own trigger and weighted choice of faults.
     pub chaos: Vec<Chaos>,
     /// The metrics to record.
     pub measures: Vec<Measure>,
-    /// The expectations: assertions about the run, checked in addition to Raft's safety properties. Some are stored in
-    /// [`Plan::timeline`] instead, so use [`Plan::without_expectations`] to remove all.
-    pub expect: Vec<Expect>,
+    /// Longer outages count as downtime.
+    pub outage_threshold: Nanos,
+    /// The expectations, in the order of the scenario.
+    pub expect: Vec<Claim>,
     /// Whether the scenario may run with any seed. If true, `sometimes` expectations are evaluated over
     /// all runs together instead of in each run.
     pub free: bool,
@@ -100,9 +116,53 @@ impl Plan {
     /// one Raft implementation compacts its log; another implementation may take no snapshots.
     #[must_use]
     pub fn expects_snapshots(&self) -> bool {
-        self.expect.iter().any(|expectation| {
-            expectation.expects_coverage_marker(&[Marker::SnapshotTaken, Marker::SnapshotInstalled])
+        self.expect
+            .iter()
+            .any(|claim| claim.expects_marker(&[Marker::SnapshotTaken, Marker::SnapshotInstalled]))
+    }
+
+    /// The actions of the timeline, followed by the random ones, including those of weight 0.
+    pub fn actions(&self) -> impl Iterator<Item = &Action> {
+        let choices = self.chaos.iter().flat_map(|chaos| &chaos.pick);
+        self.timeline.iter().map(|entry| &entry.act).chain(choices.map(|choice| &choice.act))
+    }
+
+    /// Like [`Plan::actions`], to change them.
+    pub fn actions_mut(&mut self) -> impl Iterator<Item = &mut Action> {
+        let choices = self.chaos.iter_mut().flat_map(|chaos| &mut chaos.pick);
+        self.timeline.iter_mut().map(|entry| &mut entry.act).chain(choices.map(|choice| &mut choice.act))
+    }
+
+    /// Returns true if any action or its trigger depends on a coverage marker (an event counted during a run).
+    #[must_use]
+    pub fn waits_for_coverage_marker(&self) -> bool {
+        let scripted = self.timeline.iter().filter_map(|entry| entry.due.condition());
+        let mut conditions = scripted.chain(self.chaos.iter().filter_map(Chaos::condition));
+        conditions.any(|condition| condition.dependencies().intersects(StateDependencies::COVERAGE_MARKERS))
+            || self.actions().any(|action| *action == Action::Traffic(TrafficAction::ElectAfterRareEvent))
+    }
+
+    /// Returns true if the plan has a fault to which `compose_faults` applies.
+    pub(crate) fn has_node_faults(&self) -> bool {
+        use Family::{Crash, CrashMidStep, Drift, FailDisk, FillDisk, Pause, StallDisk, Wipe};
+        self.actions().any(|action| {
+            matches!(
+                action.fault_kind(),
+                Some(Crash | CrashMidStep | Drift | FailDisk | FillDisk | Pause | StallDisk | Wipe)
+            ) || *action == Action::Traffic(TrafficAction::ElectAfterRareEvent)
         })
+    }
+
+    /// Resets each setting that applies to nothing, as after the shrinker has removed nodes, clients or faults. A file
+    /// leaves such a setting out, so a run must not depend on it.
+    pub fn reset_idle_settings(&mut self) {
+        if self.clients.is_empty() {
+            self.client_retries = ClientRetries::default();
+        }
+        if !self.geography.describes(self) {
+            self.geography = Geography::default();
+        }
+        self.compose_faults = self.compose_faults || !self.has_node_faults();
     }
 }
 
@@ -145,7 +205,7 @@ pub const EXTERNAL_SYSTEM: &str = "program";
 pub const MEMBERS_OPTION: &str = "members";
 
 /// The timeouts of the cluster, in nanoseconds.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Timing {
     /// The shortest election timeout.
     pub election_timeout_min: Nanos,
@@ -165,20 +225,6 @@ impl Timing {
         heartbeat: 50_000_000,
         real_time: None,
     };
-}
-
-// Checkpoints hash this text, so it leaves out a `real_time` that is not set.
-impl fmt::Debug for Timing {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut fields = f.debug_struct("Timing");
-        fields.field("election_timeout_min", &self.election_timeout_min);
-        fields.field("election_timeout_max", &self.election_timeout_max);
-        fields.field("heartbeat", &self.heartbeat);
-        if let Some(real_time) = &self.real_time {
-            fields.field("real_time", real_time);
-        }
-        fields.finish()
-    }
 }
 
 /// The latency and fault probabilities of a network link.
@@ -250,6 +296,8 @@ pub struct DiskPlan {
     pub sync: Distribution,
     /// Which unsynced writes survive a crash.
     pub crash_leaves: CrashMode,
+    /// Whether a crash may leave part of a record.
+    pub partial_writes: bool,
 }
 
 /// Which unsynced writes survive a crash.
@@ -327,110 +375,6 @@ impl ClientPlan {
             skew: Chance::NEVER,
             timeout: 500_000_000,
         }
-    }
-}
-
-/// A scripted action and its trigger.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct TimelineEntry {
-    /// When the action runs: at a fixed time, or after a predicate becomes true.
-    pub due: Trigger,
-    /// The action to run.
-    pub act: Action,
-    /// The duration after which the action is undone, if any.
-    pub lasts: Option<Nanos>,
-    /// Whether the fault stays active during the final liveness check, when other faults are undone.
-    pub standing: bool,
-    /// A comment that appears in the trace when the action runs.
-    pub note: Option<String>,
-}
-
-/// When a timeline entry runs.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Trigger {
-    /// Runs at the given virtual time.
-    At(Nanos),
-    /// Runs the given delay after the predicate becomes true. The predicate is evaluated only after the
-    /// previous timeline entry has run.
-    When(Predicate, Nanos),
-    /// Runs the given delay after the predicate becomes true. The predicate is evaluated from the start
-    /// of the run, without waiting for the previous timeline entry.
-    Whenever(Predicate, Nanos),
-}
-
-impl Trigger {
-    /// Returns the trigger's predicate and the delay between the predicate becoming true and the action.
-    /// Returns `None` if the trigger is a fixed time.
-    #[must_use]
-    pub fn condition(&self) -> Option<(&Predicate, Nanos)> {
-        match self {
-            Self::At(_) => None,
-            Self::When(predicate, delay) | Self::Whenever(predicate, delay) => Some((predicate, *delay)),
-        }
-    }
-}
-
-/// A source of random faults: one element of a scenario file's `chaos` list.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Chaos {
-    /// When to inject a fault: at random intervals, or whenever a predicate becomes true.
-    pub pace: ChaosTrigger,
-    /// The weighted faults to choose from. Faults that swarm testing disabled in this run have weight 0.
-    pub pick: Vec<FaultChoice>,
-}
-
-/// When random faults are injected.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum ChaosTrigger {
-    /// Injects a fault repeatedly, at intervals sampled from the distribution.
-    Every(Distribution),
-    /// Injects a fault each time the predicate becomes true, after a delay sampled from the distribution.
-    When(Predicate, Distribution),
-}
-
-/// A fault that may be chosen at random, with its relative weight and its duration.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct FaultChoice {
-    /// How often the fault is chosen, relative to the others; 0 means never.
-    pub weight: u32,
-    /// The action to run.
-    pub act: Action,
-    /// How long the fault lasts before it is undone. `None` means until recovery begins.
-    pub lasts: Option<Distribution>,
-}
-
-/// An expectation: an assertion about a run, checked in addition to Raft's safety properties.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Expect {
-    /// The run violates the given property.
-    Violates(whitewater_check::property::Property),
-    /// A leader is elected within this time from the start, in nanoseconds.
-    LeaderWithin(Nanos),
-    /// At least this many client commands are committed by the end.
-    CommittedAtLeast(u64),
-    /// The predicate holds at the end of the run, after recovery.
-    Finally(Predicate),
-    /// The predicate holds after at least one step. With many seeds, one such run is enough.
-    Sometimes(Predicate),
-    /// The predicate is false after every step.
-    Never(Predicate),
-    /// A quantile of the measured values is within a bound.
-    Measured {
-        /// The metric.
-        measure: Measure,
-        /// The percentile: 50 is the median and 100 the max.
-        percent: u8,
-        /// The upper or lower bound that the percentile must satisfy.
-        bound: Bound,
-    },
-}
-
-impl Expect {
-    /// Returns true if this is a `sometimes` expectation of one of the given coverage markers (events
-    /// counted during a run).
-    pub(crate) fn expects_coverage_marker(&self, coverage_markers: &[Marker]) -> bool {
-        let Self::Sometimes(Predicate::Marker { name: marker_name, .. }) = self else { return false };
-        coverage_markers.iter().any(|coverage_marker| coverage_marker.name() == *marker_name)
     }
 }
 

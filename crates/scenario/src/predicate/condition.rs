@@ -1,298 +1,303 @@
-//! [`Condition`], which represents any expression of the predicate language. [`Predicate`] represents
-//! only a fixed subset of that language.
+//! The syntax tree of a predicate, and its evaluation.
 
-use crate::predicate::{
-    ALWAYS_FALSE, ClusterView, CompareOp, NodeField, NodeGroup, Predicate, StateDependencies, live_node,
-};
+use crate::predicate::{ClusterView, CompareOp, NodeField, NodeGroup, live_node, live_nodes};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Nanos, NodeId};
 
-/// Any condition on the cluster that a scenario file can express. Unlike [`Predicate`], this type
-/// hides its variants, so the language can grow without breaking the API.
+/// A condition on the current state of the cluster.
 ///
-/// [`Condition::parse`] parses a condition, and `Display` prints one with normalized spacing.
+/// [`Condition::parse`] parses one, and `Display` prints it with normalized spacing. Stored files have that text as the key of an
+/// expectation, so it must not change.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Condition(pub(super) Expression);
-
-/// The syntax tree of a condition. Any expression that a [`Predicate`] can represent is always stored
-/// as `SimplePredicate`. Each expression thus has only one representation, and trees can be compared with `==`.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Expression {
-    SimplePredicate(Predicate),
-    Comparison(Operand, CompareOp, Operand),
-    HasMemberRole { node: NodeId, role: MemberRole, is_negated: bool },
-    IsLeader { node: NodeId, is_negated: bool },
+pub enum Condition {
+    /// A live node is the leader.
+    LeaderElected,
+    /// At least one node is up, and all live nodes have the same log.
+    LogsEqual,
+    /// The committed configuration is a joint one.
     InJointConsensus,
-    RequestFinished { outcome: RequestOutcome, id: String, time_limit: Option<Nanos> },
+    /// A coverage marker (an event of interest, such as a log truncation) has occurred in this run.
+    Marker {
+        /// Its position in the list of names that was passed to the parser.
+        index: usize,
+        /// Its name.
+        name: &'static str,
+    },
+    /// Compares two numbers, as in `n3.commit >= 10`.
+    Comparison(Operand, CompareOp, Operand),
+    /// Tests a node, as in `n2.role != leader`.
+    OfNode {
+        /// The node.
+        node: NodeId,
+        /// What is asked about it.
+        test: NodeTest,
+        /// Whether the operator is `!=`.
+        is_negated: bool,
+    },
+    /// Tests the node that has a name from `as`.
+    OfNamedNode {
+        /// The name.
+        name: String,
+        /// What is asked about it.
+        test: NodeTest,
+        /// Whether the operator is `!=`.
+        is_negated: bool,
+    },
+    /// The request of a timeline entry has ended.
+    RequestFinished {
+        /// How it must have ended.
+        outcome: RequestOutcome,
+        /// The entry's ID.
+        id: String,
+        /// How long it may have taken.
+        time_limit: Option<Nanos>,
+    },
+    /// The negation of a condition.
     Not(Box<Self>),
+    /// All of two or more conditions hold.
     All(Vec<Self>),
+    /// One of two or more conditions holds.
     Any(Vec<Self>),
-    OfNamedNode { name: String, test: NodeTest, is_negated: bool },
-    // Only the whole condition can have a deadline, and whoever watches the condition keeps the time.
-    Deadline { inner: Box<Self>, limit: Nanos, id: String },
+    /// `CONDITION within LIMIT of ID`. Only the whole condition can have a deadline, and whoever watches it keeps the time.
+    Deadline {
+        /// What must become true.
+        inner: Box<Self>,
+        /// How soon after the entry.
+        limit: Nanos,
+        /// The entry's ID.
+        id: String,
+    },
 }
 
 /// What a condition can ask about one node, apart from its numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum NodeTest {
+pub enum NodeTest {
+    /// It is up, and has this role.
     Role(Role),
+    /// It has this role in the committed configuration.
     MemberRole(MemberRole),
+    /// It is the live leader of the highest term.
     Leads,
 }
 
-impl NodeTest {
-    pub(super) fn of(self, node: NodeId, is_negated: bool) -> Expression {
-        match self {
-            Self::Role(role) if is_negated => Expression::SimplePredicate(Predicate::PlaysNot(node, role)),
-            Self::Role(role) => Expression::SimplePredicate(Predicate::Plays(node, role)),
-            Self::MemberRole(role) => Expression::HasMemberRole { node, role, is_negated },
-            Self::Leads => Expression::IsLeader { node, is_negated },
-        }
-    }
-}
-
-/// What a condition requires of a scripted request: completion (`completed(ID)`), or any response,
-/// including a refusal (`answered(ID)`).
+/// What a condition requires of a scripted request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum RequestOutcome {
+pub enum RequestOutcome {
+    /// It has succeeded.
     Completed,
+    /// It has any response, even a refusal.
     Answered,
 }
 
 /// One side of a comparison.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Operand {
+pub struct Operand {
+    /// The number that it reads.
     pub quantity: Quantity,
+    /// What it adds to that.
     pub offset: i128,
 }
 
-/// A number that a comparison can use: a constant, a node count, or a field of a node's state.
+/// A number that a comparison can use.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Quantity {
+pub enum Quantity {
+    /// A constant.
     Number(u64),
+    /// The number of nodes in a group.
     NodeCount(NodeGroup),
+    /// The number of nodes with a role in the committed configuration.
     MemberCount(MemberRole),
+    /// A field's highest value among the live nodes, or 0 if no node is up.
     MaxOverLiveNodes(NodeField),
+    /// A field of one node.
     FieldOfNode(NodeId, NodeField),
+    /// A field of the live leader of the highest term.
     FieldOfLeader(NodeField),
+    /// A field of the node that has a name from `as`.
     FieldOfNamedNode(String, NodeField),
 }
 
 /// The role of a node in the committed configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum MemberRole {
+pub enum MemberRole {
+    /// It votes in the new or the outgoing configuration.
     Voter,
+    /// It receives the log, but does not vote.
     Learner,
+    /// It is not in the configuration.
     NonMember,
 }
 
-impl From<Predicate> for Condition {
-    fn from(predicate: Predicate) -> Self {
-        Self(Expression::SimplePredicate(predicate))
-    }
-}
-
 impl Condition {
-    /// Returns the condition as a [`Predicate`], or `None` if `Predicate` cannot represent it.
+    /// Holds in every state. A timeline entry that has only `after` waits for it.
+    pub const ALWAYS: Self = Self::compare(Quantity::NodeCount(NodeGroup::Up), CompareOp::AtLeast, 0);
+
+    pub(crate) const NEVER: Self = Self::compare(Quantity::NodeCount(NodeGroup::Up), CompareOp::Below, 0);
+
+    /// Compares a quantity with a constant.
     #[must_use]
-    pub fn as_predicate(&self) -> Option<&Predicate> {
-        self.0.as_predicate()
+    pub const fn compare(quantity: Quantity, operator: CompareOp, number: u64) -> Self {
+        let constant = Operand { quantity: Quantity::Number(number), offset: 0 };
+        Self::Comparison(Operand { quantity, offset: 0 }, operator, constant)
     }
 
     /// Returns true if the condition holds in the cluster's current state. Does not allocate.
     #[must_use]
     pub fn holds(&self, cluster: &impl ClusterView) -> bool {
-        self.0.truth(cluster) == Some(true)
+        self.truth(cluster) == Some(true)
     }
 
-    /// The condition that holds whenever this one is false.
-    pub(crate) fn negation(&self) -> Self {
-        Self(self.0.clone().negate())
+    /// The condition that holds whenever this one is false. Neither holds while it depends on a name that no node has yet.
+    #[must_use]
+    pub fn negation(&self) -> Self {
+        Self::Not(Box::new(self.clone()))
     }
 
-    /// The ID and the time limit of `within LIMIT of ID`.
-    pub(crate) fn deadline(&self) -> Option<(&str, Nanos)> {
-        if let Expression::Deadline { id, limit, .. } = &self.0 { Some((id, *limit)) } else { None }
+    /// For `CONDITION within LIMIT of ID`: the condition, the limit and the ID.
+    #[must_use]
+    pub fn deadline(&self) -> Option<(&Self, Nanos, &str)> {
+        if let Self::Deadline { inner, limit, id } = self { Some((inner, *limit, id)) } else { None }
     }
 
-    pub(crate) fn without_deadline(&self) -> Self {
-        if let Expression::Deadline { inner, .. } = &self.0 { Self((**inner).clone()) } else { self.clone() }
+    pub(crate) fn without_deadline(&self) -> &Self {
+        self.deadline().map_or(self, |(inner, ..)| inner)
     }
 
     /// The names from `as` that the condition mentions.
-    pub(crate) fn node_names(&self) -> Vec<&str> {
+    #[must_use]
+    pub fn node_names(&self) -> Vec<&str> {
         let mut names = Vec::new();
-        self.0.visit(&mut |subexpression| names.extend(subexpression.direct_names()));
+        self.visit(&mut |part| names.extend(part.direct_names()));
         names
     }
 
-    /// The kinds of cluster state that the condition depends on.
+    /// Returns true if the condition skips the term or the log of a node that is down, and so may hide that it lags.
     #[must_use]
-    pub fn dependencies(&self) -> StateDependencies {
-        let mut dependencies = StateDependencies::NOTHING;
-        self.0.visit(&mut |subexpression| {
-            dependencies |= subexpression.as_predicate().map_or(
-                StateDependencies::ROLES | StateDependencies::TERMS_AND_LOGS,
-                Predicate::dependencies,
-            );
-        });
-        dependencies
+    pub fn reads_terms_or_logs(&self) -> bool {
+        let is_field = |quantity: &Quantity| {
+            !matches!(quantity, Quantity::Number(_) | Quantity::NodeCount(_) | Quantity::MemberCount(_))
+        };
+        self.has_part(|part| *part == Self::LogsEqual || part.quantities().any(is_field))
     }
 
-    pub(crate) fn reads_terms_or_logs(&self) -> bool {
-        self.has_subexpression(|subexpression| match subexpression {
-            Expression::SimplePredicate(predicate) => {
-                predicate.dependencies().intersects(StateDependencies::TERMS_AND_LOGS)
-            }
-            Expression::Comparison(left, _, right) => [left, right].iter().any(|operand| {
-                !matches!(
-                    operand.quantity,
-                    Quantity::Number(_) | Quantity::NodeCount(_) | Quantity::MemberCount(_)
-                )
-            }),
-            Expression::OfNamedNode { .. }
-            | Expression::HasMemberRole { .. }
-            | Expression::IsLeader { .. }
-            | Expression::InJointConsensus
-            | Expression::RequestFinished { .. }
-            | Expression::Deadline { .. }
-            | Expression::Not(_)
-            | Expression::All(_)
-            | Expression::Any(_) => false,
+    /// Returns true if the condition is about the configuration, or about the progress of a request.
+    #[must_use]
+    pub fn reads_members_or_requests(&self) -> bool {
+        self.depends_on_membership() || self.has_part(|part| matches!(part, Self::RequestFinished { .. }))
+    }
+
+    /// Returns true if the condition depends on the committed configuration.
+    pub(crate) fn depends_on_membership(&self) -> bool {
+        self.has_part(|part| {
+            matches!(
+                part,
+                Self::InJointConsensus
+                    | Self::OfNode { test: NodeTest::MemberRole(_), .. }
+                    | Self::OfNamedNode { test: NodeTest::MemberRole(_), .. }
+            ) || part.quantities().any(|quantity| matches!(quantity, Quantity::MemberCount(_)))
         })
     }
 
-    pub(crate) fn reads_members_or_requests(&self) -> bool {
-        self.has_subexpression(|subexpression| match subexpression {
-            Expression::HasMemberRole { .. }
-            | Expression::InJointConsensus
-            | Expression::RequestFinished { .. } => true,
-            Expression::OfNamedNode { test, .. } => matches!(test, NodeTest::MemberRole(_)),
-            Expression::Comparison(left, _, right) => {
-                [left, right].iter().any(|operand| matches!(operand.quantity, Quantity::MemberCount(_)))
-            }
-            Expression::SimplePredicate(_)
-            | Expression::IsLeader { .. }
-            | Expression::Deadline { .. }
-            | Expression::Not(_)
-            | Expression::All(_)
-            | Expression::Any(_) => false,
+    /// Returns true if the condition only compares the state of numbered nodes with constants. A result then does not list the
+    /// values that it read.
+    #[must_use]
+    pub fn is_simple(&self) -> bool {
+        use Quantity::{FieldOfNode, MaxOverLiveNodes, NodeCount, Number};
+        !self.has_part(|part| {
+            !matches!(
+                part,
+                Self::LeaderElected
+                    | Self::LogsEqual
+                    | Self::Marker { .. }
+                    | Self::OfNode { test: NodeTest::Role(_), .. }
+                    | Self::Comparison(
+                        Operand { quantity: NodeCount(_) | MaxOverLiveNodes(_) | FieldOfNode(..), offset: 0 },
+                        _,
+                        Operand { quantity: Number(_), offset: 0 }
+                    )
+                    | Self::Not(_)
+                    | Self::All(_)
+                    | Self::Any(_)
+            )
         })
     }
 
-    fn has_subexpression(&self, is_match: impl Fn(&Expression) -> bool) -> bool {
+    fn has_part(&self, is_match: impl Fn(&Self) -> bool) -> bool {
         let mut has_match = false;
-        self.0.visit(&mut |subexpression| has_match |= is_match(subexpression));
+        self.visit(&mut |part| has_match |= is_match(part));
         has_match
     }
 
     /// The highest node ID that the condition mentions, or `None` if it mentions no node.
     #[must_use]
     pub fn highest_node(&self) -> Option<NodeId> {
-        let mut highest_node = None;
-        self.0
-            .visit(&mut |subexpression| highest_node = highest_node.max(subexpression.highest_direct_node()));
-        highest_node
+        let mut highest = None;
+        self.visit(&mut |part| {
+            let tested = if let Self::OfNode { node, .. } = part { Some(*node) } else { None };
+            highest = highest.max(tested).max(part.quantities().filter_map(Quantity::named_node).max());
+        });
+        highest
     }
 
     /// The IDs of the timeline entries that the condition refers to.
     #[must_use]
     pub fn timeline_entry_ids(&self) -> Vec<&str> {
         let mut entry_ids = Vec::new();
-        self.0.visit(&mut |subexpression| {
-            if let Expression::RequestFinished { id, .. } | Expression::Deadline { id, .. } = subexpression {
+        self.visit(&mut |part| {
+            if let Self::RequestFinished { id, .. } | Self::Deadline { id, .. } = part {
                 entry_ids.push(id.as_str());
             }
         });
         entry_ids
     }
 
-    /// Returns true if the condition depends on the committed cluster membership.
-    pub(crate) fn depends_on_membership(&self) -> bool {
-        let counts_members = |operand: &Operand| matches!(operand.quantity, Quantity::MemberCount(_));
-        let mut reads_membership = false;
-        self.0.visit(&mut |subexpression| {
-            reads_membership |= matches!(subexpression, Expression::HasMemberRole { .. } | Expression::InJointConsensus)
-                || matches!(subexpression, Expression::OfNamedNode { test: NodeTest::MemberRole(_), .. })
-                || matches!(subexpression, Expression::Comparison(left, _, right) if counts_members(left) || counts_members(right));
-        });
-        reads_membership
-    }
-
-    /// Replaces each request or deadline whose ID is not in `known_ids` with a predicate that is
-    /// always false.
+    /// Replaces each request or deadline whose ID is not in `known_ids` with a condition that is always false.
     pub(crate) fn replace_unknown_ids(&mut self, known_ids: &[&str]) {
-        self.0.replace_unknown_ids(known_ids);
-    }
-}
-
-impl Expression {
-    pub(super) fn comparison(left: Operand, operator: CompareOp, right: Operand) -> Self {
-        let general_comparison = Self::Comparison(left.clone(), operator, right.clone());
-        let (0, 0, Quantity::Number(number)) = (left.offset, right.offset, right.quantity) else {
-            return general_comparison;
-        };
-        match left.quantity {
-            Quantity::NodeCount(group) => Self::SimplePredicate(Predicate::Count(group, operator, number)),
-            Quantity::MaxOverLiveNodes(field) => {
-                Self::SimplePredicate(Predicate::Highest(field, operator, number))
+        match self {
+            Self::RequestFinished { id, .. } | Self::Deadline { id, .. }
+                if !known_ids.contains(&id.as_str()) =>
+            {
+                *self = Self::NEVER;
             }
-            Quantity::FieldOfNode(node, field) => {
-                Self::SimplePredicate(Predicate::OfNode(node, field, operator, number))
+            Self::Not(inner) | Self::Deadline { inner, .. } => inner.replace_unknown_ids(known_ids),
+            Self::All(operands) | Self::Any(operands) => {
+                for operand in operands {
+                    operand.replace_unknown_ids(known_ids);
+                }
             }
-            Quantity::Number(_)
-            | Quantity::MemberCount(_)
-            | Quantity::FieldOfLeader(_)
-            | Quantity::FieldOfNamedNode(..) => general_comparison,
+            Self::LeaderElected
+            | Self::LogsEqual
+            | Self::InJointConsensus
+            | Self::Marker { .. }
+            | Self::Comparison(..)
+            | Self::OfNode { .. }
+            | Self::OfNamedNode { .. }
+            | Self::RequestFinished { .. } => {}
         }
-    }
-
-    pub(super) fn negate(self) -> Self {
-        let Self::SimplePredicate(predicate) = self else { return Self::Not(Box::new(self)) };
-        Self::SimplePredicate(Predicate::Not(Box::new(predicate)))
-    }
-
-    pub(super) fn all_of(operands: Vec<Self>) -> Self {
-        Self::as_predicates(&operands)
-            .map_or(Self::All(operands), |predicates| Self::SimplePredicate(Predicate::All(predicates)))
-    }
-
-    pub(super) fn any_of(operands: Vec<Self>) -> Self {
-        Self::as_predicates(&operands)
-            .map_or(Self::Any(operands), |predicates| Self::SimplePredicate(Predicate::Any(predicates)))
-    }
-
-    fn as_predicates(operands: &[Self]) -> Option<Vec<Predicate>> {
-        operands.iter().map(|subexpression| subexpression.as_predicate().cloned()).collect()
-    }
-
-    fn as_predicate(&self) -> Option<&Predicate> {
-        if let Self::SimplePredicate(predicate) = self { Some(predicate) } else { None }
     }
 
     /// `None` if the answer depends on a name that no node has yet.
     fn truth(&self, cluster: &impl ClusterView) -> Option<bool> {
         Some(match self {
-            Self::SimplePredicate(predicate) => predicate.holds(cluster),
-            Self::Comparison(..) if self.direct_names().any(|name| cluster.named_node(name).is_none()) => {
-                return None;
-            }
-            Self::Comparison(left, operator, right) => {
-                left.evaluate(cluster).zip(right.evaluate(cluster)).is_some_and(|(a, b)| operator.holds(a, b))
-            }
-            Self::HasMemberRole { node, role, is_negated } => {
-                (MemberRole::of_node(*node, cluster) == *role) != *is_negated
-            }
-            Self::IsLeader { node, is_negated } => {
-                leader(cluster).is_some_and(|leader| (leader == *node) != *is_negated)
-            }
+            Self::LeaderElected => live_nodes(cluster).any(|node| node.role == Role::Leader),
+            Self::LogsEqual => cluster.logs_equal(),
             Self::InJointConsensus => cluster.committed_configuration().is_joint(),
+            Self::Marker { index, .. } => cluster.marker(*index) > 0,
+            Self::Comparison(left, operator, right) => match left
+                .evaluate(cluster)
+                .zip(right.evaluate(cluster))
+            {
+                Some((left, right)) => operator.holds(left, right),
+                None if self.direct_names().any(|name| cluster.named_node(name).is_none()) => return None,
+                None => false,
+            },
+            Self::OfNode { node, test, is_negated } => test.holds(*node, *is_negated, cluster),
+            Self::OfNamedNode { name, test, is_negated } => {
+                test.holds(cluster.named_node(name)?, *is_negated, cluster)
+            }
             Self::RequestFinished { outcome, id, time_limit } => outcome
                 .request_latency(id, cluster)
                 .is_some_and(|elapsed| time_limit.is_none_or(|max_latency| elapsed <= max_latency)),
-            Self::OfNamedNode { name, test, is_negated } => {
-                test.of(cluster.named_node(name)?, *is_negated).truth(cluster)?
-            }
             Self::Deadline { inner, .. } => inner.truth(cluster)?,
             Self::Not(inner) => !inner.truth(cluster)?,
             Self::All(operands) => !Self::is_any(false, operands, cluster)?,
@@ -313,64 +318,40 @@ impl Expression {
         answer
     }
 
-    /// The names that this expression mentions outside its subexpressions.
-    pub(super) fn direct_names(&self) -> impl Iterator<Item = &str> {
-        let names = if let Self::Comparison(left, _, right) = self {
-            [left.quantity.name(), right.quantity.name()]
-        } else if let Self::OfNamedNode { name, .. } = self {
-            [Some(name.as_str()), None]
-        } else {
-            [None, None]
-        };
-        names.into_iter().flatten()
+    /// The two sides of a comparison; nothing for any other condition.
+    pub(super) fn quantities(&self) -> impl Iterator<Item = &Quantity> {
+        let sides = if let Self::Comparison(left, _, right) = self { Some([left, right]) } else { None };
+        sides.into_iter().flatten().map(|side| &side.quantity)
     }
 
-    /// Calls `visitor` on this expression and each subexpression, in pre-order.
+    /// The names that this condition mentions outside its parts.
+    pub(super) fn direct_names(&self) -> impl Iterator<Item = &str> {
+        let tested = if let Self::OfNamedNode { name, .. } = self { Some(name.as_str()) } else { None };
+        self.quantities().filter_map(Quantity::name).chain(tested)
+    }
+
+    /// Calls `visitor` on this condition and each of its parts, in pre-order.
     pub(super) fn visit<'a>(&'a self, visitor: &mut impl FnMut(&'a Self)) {
         visitor(self);
         if let Self::Not(inner) | Self::Deadline { inner, .. } = self {
             inner.visit(visitor);
         } else if let Self::All(operands) | Self::Any(operands) = self {
-            operands.iter().for_each(|subexpression| subexpression.visit(visitor));
+            for operand in operands {
+                operand.visit(visitor);
+            }
         }
     }
+}
 
-    /// The highest node ID that this expression mentions, ignoring the operands of `Not`, `All` and
-    /// `Any`.
-    fn highest_direct_node(&self) -> Option<NodeId> {
-        match self {
-            Self::SimplePredicate(predicate) => predicate.highest_node(),
-            Self::Comparison(left, _, right) => left.quantity.named_node().max(right.quantity.named_node()),
-            Self::HasMemberRole { node, .. } | Self::IsLeader { node, .. } => Some(*node),
-            Self::InJointConsensus
-            | Self::RequestFinished { .. }
-            | Self::OfNamedNode { .. }
-            | Self::Deadline { .. }
-            | Self::Not(_)
-            | Self::All(_)
-            | Self::Any(_) => None,
-        }
-    }
-
-    fn replace_unknown_ids(&mut self, known_ids: &[&str]) {
-        match self {
-            Self::RequestFinished { id, .. } | Self::Deadline { id, .. }
-                if !known_ids.contains(&id.as_str()) =>
-            {
-                *self = Self::SimplePredicate(ALWAYS_FALSE);
-            }
-            Self::Not(inner) | Self::Deadline { inner, .. } => inner.replace_unknown_ids(known_ids),
-            Self::All(operands) | Self::Any(operands) => {
-                operands.iter_mut().for_each(|subexpression| subexpression.replace_unknown_ids(known_ids))
-            }
-            Self::SimplePredicate(_)
-            | Self::Comparison(..)
-            | Self::OfNamedNode { .. }
-            | Self::HasMemberRole { .. }
-            | Self::IsLeader { .. }
-            | Self::InJointConsensus
-            | Self::RequestFinished { .. } => {}
-        }
+impl NodeTest {
+    /// A node that is down has no role, and a cluster may have no leader. Neither `==` nor `!=` holds then.
+    fn holds(self, node: NodeId, is_negated: bool, cluster: &impl ClusterView) -> bool {
+        let is_equal = match self {
+            Self::Role(role) => live_node(cluster, node).map(|state| state.role == role),
+            Self::MemberRole(role) => Some(MemberRole::of_node(node, cluster) == role),
+            Self::Leads => leader(cluster).map(|leader| leader == node),
+        };
+        is_equal == Some(!is_negated)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Tracks which cluster state a predicate depends on, so that the simulator re-evaluates the
 //! predicate only when that state changes.
 
-use crate::predicate::Predicate;
+use crate::predicate::{Condition, NodeTest, Quantity};
 use std::ops::{BitOr, BitOrAssign};
 
 /// A bit set of the kinds of cluster state that a predicate can depend on.
@@ -43,22 +43,42 @@ impl BitOrAssign for StateDependencies {
     }
 }
 
-impl Predicate {
-    /// The kinds of cluster state that the predicate depends on. Most predicates also depend on which
+impl Condition {
+    /// The kinds of cluster state that the condition depends on. Most conditions also depend on which
     /// nodes are up, so callers must treat a crash or restart as a change to every kind of state.
     #[must_use]
     pub fn dependencies(&self) -> StateDependencies {
+        let mut dependencies = StateDependencies::NOTHING;
+        self.visit(&mut |part| {
+            dependencies |= match part {
+                Self::Marker { .. } => StateDependencies::COVERAGE_MARKERS,
+                Self::LeaderElected | Self::OfNode { test: NodeTest::Role(_), .. } => {
+                    StateDependencies::ROLES
+                }
+                Self::LogsEqual => StateDependencies::TERMS_AND_LOGS,
+                Self::Comparison(left, _, right) => {
+                    left.quantity.dependencies() | right.quantity.dependencies()
+                }
+                Self::InJointConsensus
+                | Self::OfNode { .. }
+                | Self::OfNamedNode { .. }
+                | Self::RequestFinished { .. }
+                | Self::Deadline { .. } => StateDependencies::ROLES | StateDependencies::TERMS_AND_LOGS,
+                Self::Not(_) | Self::All(_) | Self::Any(_) => StateDependencies::NOTHING,
+            };
+        });
+        dependencies
+    }
+}
+
+impl Quantity {
+    fn dependencies(&self) -> StateDependencies {
         match self {
-            Self::Marker { .. } => StateDependencies::COVERAGE_MARKERS,
-            Self::LeaderElected | Self::Count(..) | Self::Plays(..) | Self::PlaysNot(..) => {
-                StateDependencies::ROLES
-            }
-            Self::LogsEqual | Self::Highest(..) | Self::OfNode(..) => StateDependencies::TERMS_AND_LOGS,
-            Self::Not(inner) => inner.dependencies(),
-            Self::All(operands) | Self::Any(operands) => {
-                operands.iter().fold(StateDependencies::NOTHING, |combined_dependencies, operand| {
-                    combined_dependencies | operand.dependencies()
-                })
+            Self::Number(_) => StateDependencies::NOTHING,
+            Self::NodeCount(_) => StateDependencies::ROLES,
+            Self::MaxOverLiveNodes(_) | Self::FieldOfNode(..) => StateDependencies::TERMS_AND_LOGS,
+            Self::MemberCount(_) | Self::FieldOfLeader(_) | Self::FieldOfNamedNode(..) => {
+                StateDependencies::ROLES | StateDependencies::TERMS_AND_LOGS
             }
         }
     }
@@ -70,7 +90,7 @@ mod tests {
 
     #[test]
     fn compound_predicate_depends_on_state_read_by_any_operand() {
-        let dependencies_of = |text: &str| Predicate::parse(text, &["truncated"]).unwrap().dependencies();
+        let dependencies_of = |text: &str| Condition::parse(text, &["truncated"]).unwrap().dependencies();
         assert_eq!(dependencies_of("count(leaders) > 1"), StateDependencies::ROLES);
         assert_eq!(dependencies_of("n1.role != leader and leader elected"), StateDependencies::ROLES);
         assert_eq!(dependencies_of("not n1.commit > 3"), StateDependencies::TERMS_AND_LOGS);

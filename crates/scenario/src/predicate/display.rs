@@ -4,12 +4,13 @@
 
 use crate::duration::DisplayDuration;
 use crate::predicate::condition::{
-    Condition, Expression, MemberRole, NodeTest, Operand, Quantity, RequestOutcome, leader,
+    Condition, MemberRole, NodeTest, Operand, Quantity, RequestOutcome, leader,
 };
-use crate::predicate::{ClusterView, CompareOp, NodeField, NodeGroup, Predicate, live_node};
+use crate::predicate::{ClusterView, CompareOp, NodeField, NodeGroup, live_node};
 use crate::text::format_duration;
 use std::fmt;
 use whitewater_check::observe::Role;
+use whitewater_check::types::NodeId;
 
 /// The keyword for each node group.
 pub(crate) const GROUP_KEYWORDS: [(&str, NodeGroup); 5] = [
@@ -54,81 +55,17 @@ fn keyword_for<T: PartialEq>(keyword_table: &[(&'static str, T)], value: &T) -> 
     keyword_table.iter().find(|(_, candidate)| candidate == value).map_or("?", |(name, _)| name)
 }
 
-impl fmt::Display for Predicate {
+impl fmt::Display for Condition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::LeaderElected => f.write_str("leader elected"),
             Self::LogsEqual => f.write_str("logs equal"),
             Self::Marker { name, .. } => f.write_str(name),
-            Self::Count(group, operator, bound) => {
-                write!(
-                    f,
-                    "count({}) {} {bound}",
-                    keyword_for(&GROUP_KEYWORDS, group),
-                    keyword_for(&OPERATORS, operator)
-                )
-            }
-            Self::Highest(field, operator, bound) => {
-                write!(
-                    f,
-                    "{} {} {bound}",
-                    keyword_for(&FIELD_KEYWORDS, field),
-                    keyword_for(&OPERATORS, operator)
-                )
-            }
-            Self::OfNode(node, field, operator, bound) => {
-                write!(
-                    f,
-                    "{node}.{} {} {bound}",
-                    keyword_for(&FIELD_KEYWORDS, field),
-                    keyword_for(&OPERATORS, operator)
-                )
-            }
-            Self::Plays(node, role) => write!(f, "{node}.role == {}", keyword_for(&ROLE_KEYWORDS, role)),
-            Self::PlaysNot(node, role) => write!(f, "{node}.role != {}", keyword_for(&ROLE_KEYWORDS, role)),
-            Self::Not(inner) => {
-                f.write_str("not ")?;
-                inner.write_as_operand(f)
-            }
-            Self::All(operands) => write_joined(f, operands, " and "),
-            Self::Any(operands) => write_joined(f, operands, " or "),
-        }
-    }
-}
-
-impl fmt::Display for Condition {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.0)
-    }
-}
-
-impl fmt::Display for Expression {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::SimplePredicate(predicate) => write!(f, "{predicate}"),
             Self::Comparison(left, operator, right) => {
                 write!(f, "{left} {} {right}", keyword_for(&OPERATORS, operator))
             }
-            Self::HasMemberRole { node, role, is_negated } => {
-                write!(
-                    f,
-                    "{node}.role {} {}",
-                    if *is_negated { "!=" } else { "==" },
-                    keyword_for(&MEMBER_ROLE_KEYWORDS, role)
-                )
-            }
-            Self::IsLeader { node, is_negated } => {
-                write!(f, "leader {} {node}", if *is_negated { "!=" } else { "==" })
-            }
-            Self::OfNamedNode { name, test, is_negated } => {
-                let operator = if *is_negated { "!=" } else { "==" };
-                let role = match test {
-                    NodeTest::Leads => return write!(f, "leader {operator} {name}"),
-                    NodeTest::Role(role) => keyword_for(&ROLE_KEYWORDS, role),
-                    NodeTest::MemberRole(role) => keyword_for(&MEMBER_ROLE_KEYWORDS, role),
-                };
-                write!(f, "{name}.role {operator} {role}")
-            }
+            Self::OfNode { node, test, is_negated } => test.write(f, node, *is_negated),
+            Self::OfNamedNode { name, test, is_negated } => test.write(f, name, *is_negated),
             Self::Deadline { inner, limit, id } => {
                 write!(f, "{inner} within {} of {id}", DisplayDuration(*limit))
             }
@@ -144,6 +81,33 @@ impl fmt::Display for Expression {
             Self::All(operands) => write_joined(f, operands, " and "),
             Self::Any(operands) => write_joined(f, operands, " or "),
         }
+    }
+}
+
+impl NodeTest {
+    fn write(self, f: &mut fmt::Formatter<'_>, node: &dyn fmt::Display, is_negated: bool) -> fmt::Result {
+        let operator = if is_negated { "!=" } else { "==" };
+        let role = match self {
+            Self::Leads => return write!(f, "leader {operator} {node}"),
+            Self::Role(role) => keyword_for(&ROLE_KEYWORDS, &role),
+            Self::MemberRole(role) => keyword_for(&MEMBER_ROLE_KEYWORDS, &role),
+        };
+        write!(f, "{node}.role {operator} {role}")
+    }
+
+    fn describe_value(self, node: NodeId, cluster: &impl ClusterView) -> String {
+        let role = match (self, live_node(cluster, node)) {
+            (Self::Leads, _) => {
+                return leader(cluster)
+                    .map_or("there is no leader".to_owned(), |node| format!("{node} leads"));
+            }
+            (Self::Role(_), None) => return format!("{node} is down"),
+            (Self::Role(_), Some(state)) => keyword_for(&ROLE_KEYWORDS, &state.role),
+            (Self::MemberRole(_), _) => {
+                keyword_for(&MEMBER_ROLE_KEYWORDS, &MemberRole::of_node(node, cluster))
+            }
+        };
+        format!("{node}.role is {role}")
     }
 }
 
@@ -187,9 +151,9 @@ impl Condition {
     #[must_use]
     pub fn describe_values(&self, cluster: &impl ClusterView) -> Vec<String> {
         let mut descriptions = Vec::new();
-        self.0.visit(&mut |subexpression| {
-            let names = subexpression.direct_names().map(|name| describe_name(name, cluster));
-            for description in names.chain(subexpression.describe_direct_values(cluster)) {
+        self.visit(&mut |part| {
+            let names = part.direct_names().map(|name| describe_name(name, cluster));
+            for description in names.chain(part.describe_direct_values(cluster)) {
                 if !descriptions.contains(&description) {
                     descriptions.push(description);
                 }
@@ -217,50 +181,18 @@ impl Quantity {
     }
 }
 
-impl Predicate {
-    fn describe_values(&self, cluster: &impl ClusterView) -> Vec<String> {
-        vec![match self {
-            Self::LeaderElected | Self::LogsEqual | Self::Marker { .. } => {
-                format!("`{self}` is {}", self.holds(cluster))
-            }
-            Self::Count(group, ..) => Quantity::NodeCount(*group).describe_value(cluster),
-            Self::Highest(field, ..) => Quantity::MaxOverLiveNodes(*field).describe_value(cluster),
-            Self::OfNode(node, field, ..) => Quantity::FieldOfNode(*node, *field).describe_value(cluster),
-            Self::Plays(node, _) | Self::PlaysNot(node, _) => match live_node(cluster, *node) {
-                Some(state) => format!("{node}.role is {}", keyword_for(&ROLE_KEYWORDS, &state.role)),
-                None => format!("{node} is down"),
-            },
-            Self::Not(inner) => return inner.describe_values(cluster),
-            Self::All(operands) | Self::Any(operands) => {
-                return operands.iter().flat_map(|operand| operand.describe_values(cluster)).collect();
-            }
-        }]
-    }
-}
-
-impl Expression {
+impl Condition {
     fn describe_direct_values(&self, cluster: &impl ClusterView) -> Vec<String> {
         match self {
-            Self::SimplePredicate(predicate) => predicate.describe_values(cluster),
-            Self::Comparison(left, _, right) => {
-                let quantities = [&left.quantity, &right.quantity].into_iter();
-                quantities
-                    .filter(|quantity| !matches!(quantity, Quantity::Number(_)))
-                    .map(|quantity| quantity.describe_value(cluster))
-                    .collect()
+            Self::LeaderElected | Self::LogsEqual | Self::InJointConsensus | Self::Marker { .. } => {
+                vec![format!("`{self}` is {}", self.holds(cluster))]
             }
-            Self::HasMemberRole { node, .. } => {
-                vec![format!(
-                    "{node}.role is {}",
-                    keyword_for(&MEMBER_ROLE_KEYWORDS, &MemberRole::of_node(*node, cluster))
-                )]
-            }
-            Self::IsLeader { .. } => {
-                vec![leader(cluster).map_or("there is no leader".to_owned(), |node| format!("{node} leads"))]
-            }
-            Self::InJointConsensus => {
-                vec![format!("`joint` is {}", cluster.committed_configuration().is_joint())]
-            }
+            Self::Comparison(..) => self
+                .quantities()
+                .filter(|quantity| !matches!(quantity, Quantity::Number(_)))
+                .map(|quantity| quantity.describe_value(cluster))
+                .collect(),
+            Self::OfNode { node, test, .. } => vec![test.describe_value(*node, cluster)],
             Self::RequestFinished { outcome, id, .. } => {
                 vec![match (outcome.request_latency(id, cluster), cluster.obstacle(id)) {
                     (Some(elapsed), _) => format!("`{id}` took {}", format_duration(elapsed)),
@@ -274,40 +206,20 @@ impl Expression {
                     (None, None) => format!("`{id}` did not complete"),
                 }]
             }
-            Self::OfNamedNode { name, test, .. } => cluster
-                .named_node(name)
-                .map_or_else(Vec::new, |node| test.of(node, false).describe_direct_values(cluster)),
+            Self::OfNamedNode { name, test, .. } => {
+                Vec::from_iter(cluster.named_node(name).map(|node| test.describe_value(node, cluster)))
+            }
             Self::Deadline { .. } | Self::Not(_) | Self::All(_) | Self::Any(_) => Vec::new(),
         }
     }
-}
 
-/// An operand of `and`, `or` or `not`.
-trait Subexpression: fmt::Display {
-    fn is_compound(&self) -> bool;
-
-    /// Writes the operand, adding parentheses if the operand is itself an `and` or `or` expression.
+    /// Writes an operand of `and`, `or` or `not`, in parentheses if it has an `and` or an `or` itself.
     fn write_as_operand(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.is_compound() { write!(f, "({self})") } else { write!(f, "{self}") }
+        if matches!(self, Self::All(_) | Self::Any(_)) { write!(f, "({self})") } else { write!(f, "{self}") }
     }
 }
 
-impl Subexpression for Predicate {
-    fn is_compound(&self) -> bool {
-        matches!(self, Self::All(_) | Self::Any(_))
-    }
-}
-
-impl Subexpression for Expression {
-    fn is_compound(&self) -> bool {
-        matches!(
-            self,
-            Self::All(_) | Self::Any(_) | Self::SimplePredicate(Predicate::All(_) | Predicate::Any(_))
-        )
-    }
-}
-
-fn write_joined(f: &mut fmt::Formatter<'_>, operands: &[impl Subexpression], separator: &str) -> fmt::Result {
+fn write_joined(f: &mut fmt::Formatter<'_>, operands: &[Condition], separator: &str) -> fmt::Result {
     for (index, operand) in operands.iter().enumerate() {
         if index > 0 {
             f.write_str(separator)?;

@@ -24,11 +24,8 @@
 //!
 //! A crashed node has no volatile state, so every comparison involving that node is false, even `!=`.
 //! A fact about a name that no node has yet is neither true nor false, and so is its negation.
-//! A predicate may be evaluated after every step, so [`Predicate::holds`] does not allocate.
+//! A predicate may be evaluated after every step, so [`Condition::holds`] does not allocate.
 //! Predicates read the cluster only through [`ClusterView`].
-//!
-//! [`Condition`] represents the whole grammar. [`Predicate`] represents a subset: it cannot test
-//! membership or request outcomes, and the right side of its comparisons must be a constant.
 
 mod condition;
 mod dependencies;
@@ -39,14 +36,12 @@ pub(crate) use parse::DEADLINE;
 
 pub use crate::syntax::lexer::SyntaxError;
 pub use crate::syntax::suggest::closest_match;
-pub use condition::Condition;
+pub use condition::{Condition, MemberRole, NodeTest, Operand, Quantity, RequestOutcome};
 pub use dependencies::StateDependencies;
 
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, Nanos, NodeId, Term};
-
-pub(crate) const ALWAYS_FALSE: Predicate = Predicate::Count(NodeGroup::Up, CompareOp::Below, 0);
 
 /// The state of a node that predicates can read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -87,7 +82,6 @@ pub trait ClusterView {
     }
 
     /// The node that the scenario has given this name, once it has.
-    #[doc(hidden)]
     fn named_node(&self, _name: &str) -> Option<NodeId> {
         None
     }
@@ -155,87 +149,6 @@ pub enum CompareOp {
     Above,
     /// Less than (`<`).
     Below,
-}
-
-/// A condition on the current state of the cluster.
-///
-/// [`Predicate::parse`] parses a predicate, and `Display` prints one with normalized spacing.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Predicate {
-    /// A live node is the leader.
-    LeaderElected,
-    /// At least one node is up and all live nodes have the same log.
-    LogsEqual,
-    /// A coverage marker (an event of interest, such as a log truncation) has occurred in this run.
-    Marker {
-        /// The marker's position in the list of marker names that was passed to the parser.
-        index: usize,
-        /// The name of the coverage marker.
-        name: &'static str,
-    },
-    /// Compares the number of nodes in a group with a constant, as in `count(leaders) > 1`.
-    Count(NodeGroup, CompareOp, u64),
-    /// Compares a field's highest value among the live nodes with a constant, as in `term > 5`. The
-    /// value is 0 if no node is up.
-    Highest(NodeField, CompareOp, u64),
-    /// Compares a field of one node with a constant, as in `n3.commit >= 10`.
-    OfNode(NodeId, NodeField, CompareOp, u64),
-    /// The node is up and has this role.
-    Plays(NodeId, Role),
-    /// The node is up and does not have this role.
-    PlaysNot(NodeId, Role),
-    /// The negation of a predicate.
-    Not(Box<Predicate>),
-    /// A conjunction: true if all of the predicates hold. The list has at least two elements.
-    All(Vec<Predicate>),
-    /// A disjunction: true if any of the predicates holds. The list has at least two elements.
-    Any(Vec<Predicate>),
-}
-
-impl Predicate {
-    /// Returns true if the predicate holds in the cluster's current state.
-    #[must_use]
-    pub fn holds(&self, cluster: &impl ClusterView) -> bool {
-        match self {
-            Self::LeaderElected => live_nodes(cluster).any(|node| node.role == Role::Leader),
-            Self::LogsEqual => cluster.logs_equal(),
-            Self::Marker { index: marker_index, .. } => cluster.marker(*marker_index) > 0,
-            Self::Count(group, operator, bound) => operator.holds(group.count_nodes(cluster), *bound),
-            Self::Highest(field, operator, bound) => {
-                operator.holds(field.max_over_live_nodes(cluster), *bound)
-            }
-            Self::OfNode(node, field, operator, bound) => {
-                live_node(cluster, *node).is_some_and(|node| operator.holds(field.value_of(node), *bound))
-            }
-            Self::Plays(node, role) => live_node(cluster, *node).is_some_and(|node| node.role == *role),
-            Self::PlaysNot(node, role) => live_node(cluster, *node).is_some_and(|node| node.role != *role),
-            Self::Not(inner) => !inner.holds(cluster),
-            Self::All(operands) => operands.iter().all(|operand| operand.holds(cluster)),
-            Self::Any(operands) => operands.iter().any(|operand| operand.holds(cluster)),
-        }
-    }
-
-    /// Returns true if the predicate depends on a coverage marker (an event counted during a run). The
-    /// property checkers do the counting, so such a predicate needs them to be running.
-    #[must_use]
-    pub fn reads_coverage_markers(&self) -> bool {
-        self.dependencies().intersects(StateDependencies::COVERAGE_MARKERS)
-    }
-
-    /// The highest node ID that the predicate mentions, or `None` if it mentions no node.
-    #[must_use]
-    pub fn highest_node(&self) -> Option<NodeId> {
-        match self {
-            Self::OfNode(node, ..) | Self::Plays(node, _) | Self::PlaysNot(node, _) => Some(*node),
-            Self::Not(inner) => inner.highest_node(),
-            Self::All(operands) | Self::Any(operands) => operands.iter().filter_map(Self::highest_node).max(),
-            Self::LeaderElected
-            | Self::LogsEqual
-            | Self::Marker { .. }
-            | Self::Count(..)
-            | Self::Highest(..) => None,
-        }
-    }
 }
 
 fn all_nodes(cluster: &impl ClusterView) -> impl Iterator<Item = NodeView> {

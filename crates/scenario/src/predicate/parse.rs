@@ -4,11 +4,11 @@
 //! hostile input cannot overflow the stack or take excessive time.
 
 use crate::duration;
-use crate::predicate::condition::{Condition, Expression, NodeTest, Operand, Quantity, RequestOutcome};
+use crate::predicate::NodeField;
+use crate::predicate::condition::{Condition, NodeTest, Operand, Quantity, RequestOutcome};
 use crate::predicate::display::{
     FIELD_KEYWORDS, GROUP_KEYWORDS, MEMBER_GROUP_KEYWORDS, MEMBER_ROLE_KEYWORDS, OPERATORS, ROLE_KEYWORDS,
 };
-use crate::predicate::{NodeField, Predicate};
 use crate::syntax::lexer::{
     Lexer, SyntaxError, Token, TokenKind, is_target, looks_like_node_name, parse_node_name,
 };
@@ -25,23 +25,6 @@ const MAX_PREDICATE_BYTES: usize = 1_000;
 /// The maximum nesting depth of `not` and parentheses.
 const MAX_NESTING_DEPTH: u32 = 32;
 
-impl Predicate {
-    /// Like [`Condition::parse`], but accepts only the subset of the grammar that [`Predicate`] can
-    /// represent.
-    ///
-    /// # Errors
-    ///
-    /// If [`Condition::parse`] fails, or if only a [`Condition`] can represent the text.
-    pub fn parse(text: &str, coverage_markers: &[&'static str]) -> Result<Self, SyntaxError> {
-        Condition::parse(text, coverage_markers)?.as_predicate().cloned().ok_or_else(|| SyntaxError {
-            at: 0,
-            width: text.len(),
-            message: "a `Predicate` cannot represent this; use `Condition::parse`".to_owned(),
-            help: None,
-        })
-    }
-}
-
 impl Condition {
     /// Parses a condition. `coverage_markers` lists the coverage marker names that the text may use. The result
     /// refers to each marker by its position in that list.
@@ -57,19 +40,19 @@ impl Condition {
                 .peek()
                 .error(format!("the predicate is too long (max {MAX_PREDICATE_BYTES} bytes)")));
         }
-        let mut expression = parser.parse_or()?;
+        let mut condition = parser.parse_or()?;
         if parser.consume_if("within") {
             let limit = parser.parse_duration()?;
             let help =
                 if parser.lexer.peek().kind == TokenKind::End { DEADLINE } else { "write `of` in its place" };
             parser.expect_token("of").map_err(|error| error.with_help(help))?;
-            expression = Expression::Deadline { inner: Box::new(expression), limit, id: parser.parse_id()? };
+            condition = Condition::Deadline { inner: Box::new(condition), limit, id: parser.parse_id()? };
         }
         let trailing_token = parser.lexer.next();
         if trailing_token.kind == TokenKind::End {
-            return Ok(Self(expression));
+            return Ok(condition);
         }
-        if matches!(expression, Expression::Deadline { .. }) {
+        if matches!(condition, Condition::Deadline { .. }) {
             return Err(trailing_token.error(format!(
                 "a deadline comes last, and applies to the whole predicate; found {trailing_token}"
             )));
@@ -91,20 +74,20 @@ struct Parser<'a> {
 }
 
 impl Parser<'_> {
-    fn parse_or(&mut self) -> Result<Expression, SyntaxError> {
-        self.parse_operator_chain("or", Self::parse_and, Expression::any_of)
+    fn parse_or(&mut self) -> Result<Condition, SyntaxError> {
+        self.parse_operator_chain("or", Self::parse_and, Condition::Any)
     }
 
-    fn parse_and(&mut self) -> Result<Expression, SyntaxError> {
-        self.parse_operator_chain("and", Self::parse_unary, Expression::all_of)
+    fn parse_and(&mut self) -> Result<Condition, SyntaxError> {
+        self.parse_operator_chain("and", Self::parse_unary, Condition::All)
     }
 
     fn parse_operator_chain(
         &mut self,
         keyword: &str,
-        parse_operand: impl Fn(&mut Self) -> Result<Expression, SyntaxError>,
-        combine: impl Fn(Vec<Expression>) -> Expression,
-    ) -> Result<Expression, SyntaxError> {
+        parse_operand: impl Fn(&mut Self) -> Result<Condition, SyntaxError>,
+        combine: impl Fn(Vec<Condition>) -> Condition,
+    ) -> Result<Condition, SyntaxError> {
         let first_operand = parse_operand(self)?;
         if !self.lexer.peek().is_text(keyword) {
             return Ok(first_operand);
@@ -117,10 +100,10 @@ impl Parser<'_> {
         Ok(combine(operands))
     }
 
-    fn parse_unary(&mut self) -> Result<Expression, SyntaxError> {
+    fn parse_unary(&mut self) -> Result<Condition, SyntaxError> {
         let token = self.lexer.next();
         if token.is_text("not") {
-            return self.parse_nested(token, |parser| Ok(parser.parse_unary()?.negate()));
+            return self.parse_nested(token, |parser| Ok(Condition::Not(Box::new(parser.parse_unary()?))));
         }
         if token.is_text("(") {
             return self.parse_nested(token, |parser| {
@@ -135,20 +118,20 @@ impl Parser<'_> {
     fn parse_nested(
         &mut self,
         token: Token<'_>,
-        parse_inner: impl FnOnce(&mut Self) -> Result<Expression, SyntaxError>,
-    ) -> Result<Expression, SyntaxError> {
+        parse_inner: impl FnOnce(&mut Self) -> Result<Condition, SyntaxError>,
+    ) -> Result<Condition, SyntaxError> {
         self.nesting_depth += 1;
         if self.nesting_depth > MAX_NESTING_DEPTH {
             return Err(
                 token.error(format!("the predicate is nested too deeply (max {MAX_NESTING_DEPTH} levels)"))
             );
         }
-        let expression = parse_inner(self)?;
+        let condition = parse_inner(self)?;
         self.nesting_depth -= 1;
-        Ok(expression)
+        Ok(condition)
     }
 
-    fn parse_atom(&mut self, token: Token<'_>) -> Result<Expression, SyntaxError> {
+    fn parse_atom(&mut self, token: Token<'_>) -> Result<Condition, SyntaxError> {
         let mut lookahead = self.lexer;
         let is_followed_by_dot = lookahead.next().is_text(".");
         match token.text {
@@ -157,11 +140,9 @@ impl Parser<'_> {
                 test_node(self.lexer.next(), NodeTest::Leads, is_negated)
             }
             "leader" if !is_followed_by_dot => {
-                self.expect_token("elected").map(|()| Expression::SimplePredicate(Predicate::LeaderElected))
+                self.expect_token("elected").map(|()| Condition::LeaderElected)
             }
-            "logs" if !is_followed_by_dot => {
-                self.expect_token("equal").map(|()| Expression::SimplePredicate(Predicate::LogsEqual))
-            }
+            "logs" if !is_followed_by_dot => self.expect_token("equal").map(|()| Condition::LogsEqual),
             word if (looks_like_node_name(word) || is_name(token))
                 && is_followed_by_dot
                 && lookahead.next().is_text("role") =>
@@ -174,11 +155,11 @@ impl Parser<'_> {
                     return self.parse_comparison(quantity);
                 }
                 match (self.coverage_markers.iter().position(|name| *name == word), word) {
-                    (Some(marker_index), _) => Ok(Expression::SimplePredicate(Predicate::Marker {
+                    (Some(marker_index), _) => Ok(Condition::Marker {
                         index: marker_index,
                         name: self.coverage_markers[marker_index],
-                    })),
-                    (None, "joint") => Ok(Expression::InJointConsensus),
+                    }),
+                    (None, "joint") => Ok(Condition::InJointConsensus),
                     (None, "completed") => self.parse_request_outcome(RequestOutcome::Completed),
                     (None, "answered") => self.parse_request_outcome(RequestOutcome::Answered),
                     (None, _) => Err(self.unknown_predicate_error(token)),
@@ -225,7 +206,7 @@ impl Parser<'_> {
         token.error(format!("expected a predicate, found {token}{forms}")).with_suggestion(suggestion)
     }
 
-    fn parse_request_outcome(&mut self, outcome: RequestOutcome) -> Result<Expression, SyntaxError> {
+    fn parse_request_outcome(&mut self, outcome: RequestOutcome) -> Result<Condition, SyntaxError> {
         self.expect_token("(")?;
         let id = self.parse_id()?;
         self.expect_token(")")?;
@@ -236,7 +217,7 @@ impl Parser<'_> {
             self.lexer = before_limit;
             time_limit = None;
         }
-        Ok(Expression::RequestFinished { outcome, id, time_limit })
+        Ok(Condition::RequestFinished { outcome, id, time_limit })
     }
 
     fn parse_id(&mut self) -> Result<String, SyntaxError> {
@@ -309,7 +290,7 @@ impl Parser<'_> {
             })
     }
 
-    fn parse_role_predicate(&mut self, node: Token<'_>) -> Result<Expression, SyntaxError> {
+    fn parse_role_predicate(&mut self, node: Token<'_>) -> Result<Condition, SyntaxError> {
         let operator_token = self.lexer.next();
         let is_negated = operator_token.is_text("!=");
         if !operator_token.is_text("==") && !is_negated {
@@ -322,7 +303,7 @@ impl Parser<'_> {
         test_node(node, self.parse_keyword(&[roles, member_roles].concat(), "a role")?, is_negated)
     }
 
-    fn parse_comparison(&mut self, left: Quantity) -> Result<Expression, SyntaxError> {
+    fn parse_comparison(&mut self, left: Quantity) -> Result<Condition, SyntaxError> {
         let left = self.parse_operand(left)?;
         let operator = self.parse_keyword(&OPERATORS, "a comparison")?;
         let token = self.lexer.next();
@@ -330,7 +311,7 @@ impl Parser<'_> {
         let right = right.ok_or_else(|| {
             token.error(format!("expected a whole number or a value such as `n1.commit`, found {token}"))
         })?;
-        Ok(Expression::comparison(left, operator, self.parse_operand(right)?))
+        Ok(Condition::Comparison(left, operator, self.parse_operand(right)?))
     }
 
     fn parse_operand(&mut self, quantity: Quantity) -> Result<Operand, SyntaxError> {
@@ -395,11 +376,11 @@ fn is_name(token: Token<'_>) -> bool {
     token.kind == TokenKind::Word && !is_target(token.text)
 }
 
-fn test_node(node: Token<'_>, test: NodeTest, is_negated: bool) -> Result<Expression, SyntaxError> {
+fn test_node(node: Token<'_>, test: NodeTest, is_negated: bool) -> Result<Condition, SyntaxError> {
     if is_name(node) {
-        return Ok(Expression::OfNamedNode { name: node.text.to_owned(), test, is_negated });
+        return Ok(Condition::OfNamedNode { name: node.text.to_owned(), test, is_negated });
     }
-    Ok(test.of(parse_node(node)?, is_negated))
+    Ok(Condition::OfNode { node: parse_node(node)?, test, is_negated })
 }
 
 fn parse_node(token: Token<'_>) -> Result<NodeId, SyntaxError> {

@@ -8,7 +8,7 @@ use crate::file::condition::ConditionSpec;
 use crate::file::expect::Expectation;
 use crate::file::{ScenarioFile, TimelineEntrySpec};
 use crate::model::plan::MEMBERS_OPTION;
-use crate::predicate::{self, Predicate, SyntaxError, closest_match};
+use crate::predicate::{self, SyntaxError, closest_match};
 use crate::syntax::lexer::{Lexer, TokenKind};
 use crate::syntax::path::JsonPath;
 use crate::syntax::problem::Problem;
@@ -107,8 +107,8 @@ impl Validator<'_> {
     ) {
         use Family::{Clog, Isolate, OneWay, Partition, Pause, StallDisk};
         if let Expectation::Eventually(ConditionSpec(Ok(condition))) = expectation
-            && let Some((id, limit)) = condition.deadline()
-            && condition.without_deadline().as_predicate() == Some(&Predicate::LeaderElected)
+            && let Some((_, limit, id)) = condition.deadline()
+            && *condition.without_deadline() == predicate::Condition::LeaderElected
             && let Some(action) = self.entry_with_id(id).and_then(|entry| entry.act.as_ref())
             && matches!(action.fault_kind(), Some(Clog | Isolate | OneWay | Partition | Pause | StallDisk))
         {

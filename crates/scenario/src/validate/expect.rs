@@ -2,14 +2,14 @@
 
 use crate::file::expect::{Expectation, MeasureBoundSpec};
 use crate::file::random_value::MaybeRandom;
-use crate::model::measure::catalog::MeasureName;
+use crate::model::measure::Measure;
 use crate::syntax::path::JsonPath;
 use crate::validate::Validator;
 
 impl Validator<'_> {
-    pub(super) fn check_measures(&mut self, measures: &[MeasureName], path: &JsonPath<'_>) {
+    pub(super) fn check_measures(&mut self, measures: &[Measure], path: &JsonPath<'_>) {
         for (index, measure) in measures.iter().enumerate() {
-            if measure.of_capacity().is_some() {
+            if measure.needs_capacity() {
                 self.require_capacity(measure.name(), &path.item(index));
             }
             if measures[..index].contains(measure) {
@@ -45,7 +45,7 @@ impl Validator<'_> {
     fn check_measure_bound(&mut self, bound: &MeasureBoundSpec, path: &JsonPath<'_>) {
         self.require_object(path);
         let MeasureBoundSpec { what: measure, percent, at_most: max_limit, at_least: min_limit } = bound;
-        if !self.scenario.measure.contains(measure) && measure.of_capacity().is_some() {
+        if !self.scenario.measure.contains(measure) && measure.needs_capacity() {
             self.require_capacity(measure.name(), &path.field("what"));
         }
         self.check_optional_integer(

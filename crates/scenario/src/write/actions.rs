@@ -1,45 +1,37 @@
 //! Serializes a plan's scripted timeline and its random faults (`"chaos"`).
 
 use crate::file::action::{action_to_json, selector_to_json};
-use crate::file::condition::ALWAYS_TRUE;
 use crate::file::references::{references_to_json, with_references};
 use crate::file::to_json::{distribution_to_json, duration_to_json, json_list, json_object, number_to_json};
-use crate::model::annotations::{
-    DecodedAction, chaos_actions, message_trigger_of, node_names_of, timeline_actions,
-};
-use crate::model::plan::{Action, Chaos, ChaosTrigger, FaultChoice, Plan, Trigger};
+use crate::model::plan::{Action, Awaited, Chaos, ChaosTrigger, FaultChoice, TimelineEntry, Trigger};
+use crate::predicate::Condition;
 use crate::syntax::json::Json;
 
 /// The `"note"` text written for a timeline entry that has neither an action nor a note, because
 /// validation rejects empty timeline entries.
 const PLACEHOLDER_NOTE: &str = "...";
 
-/// Returns true if any scripted action or random fault in the plan needs `"beyond_raft": true`.
-pub(super) fn needs_beyond_raft(plan: &Plan) -> bool {
-    let random_actions = chaos_actions(plan).map(|(_, action)| action);
-    timeline_actions(plan)
-        .map(|decoded_action| decoded_action.action)
-        .chain(random_actions)
-        .any(Action::may_lose_state_undetected)
-}
-
 /// Serializes a timeline entry.
-pub(super) fn timeline_entry_to_json(decoded_action: DecodedAction<'_>) -> Json {
-    let DecodedAction { action, id, entry: timeline_entry, .. } = decoded_action;
+pub(super) fn timeline_entry_to_json(timeline_entry: &TimelineEntry) -> Json {
+    let TimelineEntry { act: action, names, .. } = timeline_entry;
     let mut json = json_object([]);
-    id.iter().for_each(|id| json.push_field("id", Json::string(id)));
+    if let Some(id) = &timeline_entry.id {
+        json.push_field("id", Json::string(id));
+    }
     match &timeline_entry.due {
         Trigger::At(start_time) => json.push_field("at", duration_to_json(*start_time)),
-        Trigger::When(_, delay) if timeline_entry.trigger() == Some(ALWAYS_TRUE.into()) => {
+        Trigger::When(Awaited::Condition(condition), delay) if *condition == Condition::ALWAYS => {
             json.push_field("after", duration_to_json(*delay));
         }
-        Trigger::When(_, delay) | Trigger::Whenever(_, delay) => {
-            if let Some(trigger) = message_trigger_of(timeline_entry) {
-                let filter = json_object([(trigger.stage.name(), selector_to_json(trigger.selector))]);
-                json.push_field("when", with_references(filter, &trigger.names));
-            } else if let Some(condition) = timeline_entry.trigger() {
-                json.push_field("when", Json::string(&condition.to_string()));
-            }
+        Trigger::When(awaited, delay) | Trigger::Whenever(awaited, delay) => {
+            let when = match awaited {
+                Awaited::Condition(condition) => Json::string(&condition.to_string()),
+                Awaited::Message(trigger) => {
+                    let filter = json_object([(trigger.stage.name(), selector_to_json(trigger.selector))]);
+                    with_references(filter, &trigger.names)
+                }
+            };
+            json.push_field("when", when);
             if *delay != 0 {
                 json.push_field("after", duration_to_json(*delay));
             }
@@ -48,7 +40,7 @@ pub(super) fn timeline_entry_to_json(decoded_action: DecodedAction<'_>) -> Json 
     if matches!(timeline_entry.due, Trigger::Whenever(..)) {
         json.push_field("waits", Json::Scalar("false".to_owned()));
     }
-    let definitions = node_names_of(&timeline_entry.act).map_or(&[][..], |names| &names.definitions);
+    let definitions = &names.definitions;
     if !definitions.is_empty() {
         let fields =
             definitions.iter().map(|(name, references)| (name.clone(), references_to_json(references)));
@@ -58,7 +50,7 @@ pub(super) fn timeline_entry_to_json(decoded_action: DecodedAction<'_>) -> Json 
     let note = timeline_entry.note.as_deref().or(is_empty.then_some(PLACEHOLDER_NOTE));
     note.iter().for_each(|note| json.push_field("note", Json::string(note)));
     if *action != Action::Nothing {
-        json.push_field("do", action_to_json(&timeline_entry.act));
+        json.push_field("do", with_references(action_to_json(action), names));
     }
     timeline_entry.lasts.iter().for_each(|duration| json.push_field("for", duration_to_json(*duration)));
     if timeline_entry.standing {
@@ -75,14 +67,11 @@ pub(super) fn chaos_to_json(chaos: &Chaos) -> Json {
         ChaosTrigger::Every(interval) => {
             json_object([("every", distribution_to_json(interval)), choices_field])
         }
-        ChaosTrigger::When(predicate, delay) => {
-            let condition = chaos.trigger().unwrap_or_else(|| predicate.clone().into());
-            json_object([
-                ("when", Json::string(&condition.to_string())),
-                ("after", distribution_to_json(delay)),
-                choices_field,
-            ])
-        }
+        ChaosTrigger::When(condition, delay) => json_object([
+            ("when", Json::string(&condition.to_string())),
+            ("after", distribution_to_json(delay)),
+            choices_field,
+        ]),
     }
 }
 
@@ -91,7 +80,7 @@ fn fault_choice_to_json(fault_choice: &FaultChoice) -> Json {
     if fault_choice.weight != 1 {
         json.push_field("weight", number_to_json(fault_choice.weight.into()));
     }
-    json.push_field("do", action_to_json(&fault_choice.act));
+    json.push_field("do", with_references(action_to_json(&fault_choice.act), &fault_choice.names));
     fault_choice.lasts.iter().for_each(|duration| json.push_field("for", distribution_to_json(duration)));
     json
 }

@@ -78,7 +78,7 @@ fn fault_probabilities(link: &LinkPlan) -> [Chance; 3] {
 }
 
 /// Serializes the disk settings.
-pub(super) fn disk_to_json(disk: &DiskPlan, has_partial_writes: bool) -> Json {
+pub(super) fn disk_to_json(disk: &DiskPlan) -> Json {
     let mut json = json_object([]);
     if disk.sync != Distribution::uniform(DEFAULT_FSYNC_RANGE.0, DEFAULT_FSYNC_RANGE.1) {
         json.push_field("sync", distribution_to_json(&disk.sync));
@@ -89,7 +89,7 @@ pub(super) fn disk_to_json(disk: &DiskPlan, has_partial_writes: bool) -> Json {
         CrashMode::All => json.push_field("crash_leaves", Json::string("all")),
         CrashMode::Any => json.push_field("crash_leaves", Json::string("any")),
     }
-    if has_partial_writes {
+    if disk.partial_writes {
         json.push_field("partial_writes", Json::Scalar("true".to_owned()));
     }
     json

@@ -14,15 +14,12 @@ use crate::file::regions::regions_to_json;
 use crate::file::system::DEFAULT_SYSTEM;
 use crate::file::to_json::{duration_to_json, json_list, json_object, nodes_to_json, number_to_json};
 use crate::file::write_resolved::{compose_faults_to_json, retries_to_json, system_to_json};
-use crate::model::annotations::allows_stale_reads;
-use crate::model::annotations::{
-    capacity_of, chaos_actions, client_settings_of, has_partial_writes, timeline_actions,
+use crate::model::measure::{MeasureBound, Quantity};
+use crate::model::plan::{
+    Action, Bound, Claim, DEFAULT_OUTAGE_THRESHOLD, InitialState, Plan, SystemConfig, Timing, TrafficAction,
 };
-use crate::model::client_settings::DEFAULT_OUTAGE_THRESHOLD;
-use crate::model::measure::catalog::{MeasureName, Quantity};
-use crate::model::plan::{Action, Bound, Expect, InitialState, Plan, SystemConfig, Timing, TrafficAction};
 use crate::syntax::json::Json;
-use crate::write::actions::{chaos_to_json, needs_beyond_raft, timeline_entry_to_json};
+use crate::write::actions::{chaos_to_json, timeline_entry_to_json};
 use crate::write::environment::{clients_to_json, clock_to_json, disk_to_json, network_to_json};
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::types::Nanos;
@@ -61,28 +58,27 @@ pub(crate) fn format_plan(
     }
     add_system_field(&mut file_json, &plan.system);
     add_timing_fields(&mut file_json, &plan.timing);
-    let capacity = capacity_of(plan);
-    capacity.iter().for_each(|capacity| {
-        file_json.push_field("capacity", capacity_to_json(capacity, has_slowdown(plan), failure.is_some()))
-    });
-    let geography = client_settings_of(plan).geography;
+    if let Some(capacity) = &plan.capacity {
+        file_json.push_field("capacity", capacity_to_json(capacity, has_slowdown(plan), failure.is_some()));
+    }
+    let geography = &plan.geography;
     let sections = [
-        ("network", network_to_json(&plan.network, all_nodes_mask(plan), &geography)),
-        ("regions", regions_to_json(&geography)),
-        ("disk", disk_to_json(&plan.disk, has_partial_writes(plan))),
+        ("network", network_to_json(&plan.network, all_nodes_mask(plan), geography)),
+        ("regions", regions_to_json(geography)),
+        ("disk", disk_to_json(&plan.disk)),
         ("clock", clock_to_json(&plan.clock)),
         ("start", json_list(plan.stored.iter().map(initial_state_to_json))),
-        ("clients", clients_to_json(&plan.clients, &geography)),
-        ("timeline", json_list(timeline_actions(plan).map(timeline_entry_to_json))),
+        ("clients", clients_to_json(&plan.clients, geography)),
+        ("timeline", json_list(plan.timeline.iter().map(timeline_entry_to_json))),
         ("chaos", json_list(plan.chaos.iter().map(chaos_to_json))),
     ];
     for (name, value) in sections {
         add_field_if_nonempty(&mut file_json, name, value);
     }
-    if needs_beyond_raft(plan) {
+    if plan.actions().any(Action::may_lose_state_undetected) {
         file_json.push_field("beyond_raft", Json::Scalar("true".to_owned()));
     }
-    if allows_stale_reads(plan) {
+    if plan.allow_stale_reads {
         file_json.push_field("allow_stale_reads", Json::Scalar("true".to_owned()));
     }
     if let Some(retries) = retries_to_json(plan, failure.is_some() || !plan.free) {
@@ -98,34 +94,12 @@ pub(crate) fn format_plan(
 }
 
 fn add_measures_and_expectations(file_json: &mut Json, plan: &Plan) {
-    let (clients, capacity) = (client_settings_of(plan), capacity_of(plan).cloned().unwrap_or_default());
-    let measures = clients
-        .measures
-        .into_iter()
-        .chain(plan.measures.iter().copied().map(MeasureName::Basic))
-        .chain(capacity.measures.into_iter().map(MeasureName::Capacity));
-    add_field_if_nonempty(
-        file_json,
-        "measure",
-        json_list(measures.map(|measure| Json::string(measure.name()))),
-    );
-    if clients.outage_threshold != DEFAULT_OUTAGE_THRESHOLD {
-        file_json.push_field("outage_threshold", duration_to_json(clients.outage_threshold));
+    let measures = plan.measures.iter().map(|measure| Json::string(measure.name()));
+    add_field_if_nonempty(file_json, "measure", json_list(measures));
+    if plan.outage_threshold != DEFAULT_OUTAGE_THRESHOLD {
+        file_json.push_field("outage_threshold", duration_to_json(plan.outage_threshold));
     }
-    let conditions = plan.expected_conditions().map(|(quantifier, condition)| {
-        json_object([(quantifier.name(), Json::string(&condition.to_string()))])
-    });
-    let per_run_bounds =
-        clients.bounds.iter().map(|bound| measure_bound_to_json(bound.measure, bound.percent, bound.bound));
-    let capacity_bounds = capacity.bounds.iter().map(|&(measure, percent, bound)| {
-        measure_bound_to_json(MeasureName::Capacity(measure), percent, bound)
-    });
-    let expectations = plan.expect.iter().map(expectation_to_json).chain(conditions);
-    add_field_if_nonempty(
-        file_json,
-        "expect",
-        json_list(expectations.chain(per_run_bounds).chain(capacity_bounds)),
-    );
+    add_field_if_nonempty(file_json, "expect", json_list(plan.expect.iter().map(claim_to_json)));
 }
 
 /// The bitmask of all nodes in a plan.
@@ -191,23 +165,19 @@ fn initial_state_to_json(initial_state: &InitialState) -> Json {
     json
 }
 
-fn expectation_to_json(expectation: &Expect) -> Json {
-    match expectation {
-        Expect::Violates(property) => json_object([("violates", Json::string(property.name()))]),
-        Expect::LeaderWithin(deadline) => json_object([("leader_within", duration_to_json(*deadline))]),
-        Expect::CommittedAtLeast(command_count) => {
-            json_object([("committed_at_least", number_to_json(*command_count))])
+fn claim_to_json(claim: &Claim) -> Json {
+    match claim {
+        Claim::Violates(property) => json_object([("violates", Json::string(property.name()))]),
+        Claim::LeaderWithin(deadline) => json_object([("leader_within", duration_to_json(*deadline))]),
+        Claim::CommittedAtLeast(count) => json_object([("committed_at_least", number_to_json(*count))]),
+        Claim::Condition(quantifier, condition) => {
+            json_object([(quantifier.name(), Json::string(&condition.to_string()))])
         }
-        Expect::Finally(predicate) => json_object([("finally", Json::string(&predicate.to_string()))]),
-        Expect::Sometimes(predicate) => json_object([("sometimes", Json::string(&predicate.to_string()))]),
-        Expect::Never(predicate) => json_object([("never", Json::string(&predicate.to_string()))]),
-        Expect::Measured { measure, percent, bound } => {
-            measure_bound_to_json(MeasureName::Basic(*measure), *percent, *bound)
-        }
+        Claim::Bound(bound) => measure_bound_to_json(*bound),
     }
 }
 
-fn measure_bound_to_json(measure: MeasureName, percent: u8, bound: Bound) -> Json {
+fn measure_bound_to_json(MeasureBound { measure, percent, bound }: MeasureBound) -> Json {
     let limit_to_json = |limit: Nanos| match measure.quantity() {
         Quantity::Time => duration_to_json(limit),
         Quantity::Size => size_to_json(limit),
@@ -224,7 +194,5 @@ fn measure_bound_to_json(measure: MeasureName, percent: u8, bound: Bound) -> Jso
 }
 
 fn has_slowdown(plan: &Plan) -> bool {
-    let mut actions =
-        timeline_actions(plan).map(|entry| entry.action).chain(chaos_actions(plan).map(|(_, action)| action));
-    actions.any(|action| matches!(action, Action::Traffic(TrafficAction::Throttle(throttle)) if throttle.slowdown.is_some()))
+    plan.actions().any(|action| matches!(action, Action::Traffic(TrafficAction::Throttle(throttle)) if throttle.slowdown.is_some()))
 }

@@ -182,7 +182,7 @@ fn operator_actions_parse_and_survive_a_round_trip() {
             r#"nodes: 3, beyond_raft: {is_beyond_raft},
                timeline: [{{ when: "n1.last > n2.last", do: {{ {name}: {{ node: "leader", {arguments} }} }} }}]"#
         ));
-        assert_eq!(*plan.timeline[0].act.unannotated(), Action::Administer(Target::Leader, request));
+        assert_eq!(plan.timeline[0].act, Action::Administer(Target::Leader, request));
         let text = Scenario::format_plan(&plan, None, "A.");
         assert_eq!(Scenario::parse("a.json", &text).unwrap().plan(1).timeline, plan.timeline, "{text}");
     }

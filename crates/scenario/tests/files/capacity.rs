@@ -42,7 +42,7 @@ fn a_written_plan_keeps_its_sizes_throttles_and_bounds() {
     let plan = Scenario::parse("sizes.json", &scenario_text(fields)).unwrap().plan(1);
     let written = Scenario::format_plan(&plan, None, "Sizes.");
     assert_eq!(Scenario::parse("written.json", &written).unwrap().plan(1), plan, "{written}");
-    assert!(!plan.without_expectations().has_expectations());
+    assert!(plan.without_expectations().bounds().next().is_none());
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Tests which client a file gets, and that its client and its measures survive being written.
 
-use whitewater_scenario::internal::{ClientRetries, client_settings_of};
+use whitewater_scenario::plan::ClientRetries;
 use whitewater_scenario::scenario::Scenario;
 
 const FOUND: &str =
@@ -14,7 +14,7 @@ fn parse(fields: &str) -> Result<Scenario, String> {
 }
 
 fn retries(scenario: &Scenario) -> ClientRetries {
-    client_settings_of(&scenario.plan(1)).retries
+    scenario.plan(1).client_retries
 }
 
 #[test]
@@ -52,9 +52,8 @@ fn per_run_measures_and_their_bounds_survive_a_round_trip() {
         disk: { partial_writes: true }, expect: [{ measured: { what: "downtime", at_most: "2s" } },
         { measured: { what: "leader_changes", at_least: 1 } }, { always: "term < 9" }]"#;
     let plan = parse(fields).unwrap().plan(1);
-    assert_eq!(Vec::from_iter(client_settings_of(&plan).bounds.iter().map(|bound| bound.percent)), [100, 0]);
+    assert_eq!(Vec::from_iter(plan.bounds().map(|bound| bound.percent)), [100, 0]);
     assert_eq!(Scenario::parse("a.json", &Scenario::format_plan(&plan, None, "A.")).unwrap().plan(1), plan);
-    assert!(plan.has_expectations() && !plan.without_expectations().has_expectations());
 }
 
 #[test]

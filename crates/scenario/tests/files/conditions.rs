@@ -1,9 +1,8 @@
-//! Tests of evaluating, rejecting and serializing the conditions that the simpler `Predicate` type
-//! cannot represent, such as membership roles and comparisons between nodes.
+//! Evaluating, rejecting and serializing the conditions on members, requests and pairs of nodes.
 
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
-use whitewater_scenario::predicate::{ClusterView, Condition, NodeView, Predicate};
+use whitewater_scenario::predicate::{ClusterView, Condition, NodeView};
 use whitewater_scenario::scenario::Scenario;
 
 /// A fixed cluster state. n1 is a stale leader, n2 the current leader, n3 a crashed voter that is being
@@ -55,7 +54,7 @@ fn conditions_can_test_membership_and_compare_nodes() {
     ] {
         let condition = Condition::parse(text, &[]).unwrap();
         assert_eq!((condition.to_string().as_str(), condition.holds(&FakeCluster)), (text, expected_value));
-        assert!(Predicate::parse(text, &[]).is_err(), "{text}");
+        assert!(!condition.is_simple(), "{text}");
     }
 }
 
@@ -110,7 +109,7 @@ fn serialized_plan_keeps_timeline_ids_and_trigger_conditions() {
         expect: [{ never: "count(voters) < 2" }, { finally: "logs equal" }, { sometimes: "completed(out)" }]"#,
     );
     let mut plan = Scenario::parse("a.json", &text).unwrap().plan(1);
-    assert_eq!((plan.actions().count(), plan.expected_conditions().count()), (3, 2));
+    assert_eq!((plan.timeline.len(), plan.expect.len()), (1, 2));
     assert!(plan.waits_for_coverage_marker());
     assert_eq!(Scenario::parse("b.json", &Scenario::format_plan(&plan, None, "B.")).unwrap().plan(1), plan);
     plan.timeline.remove(0);

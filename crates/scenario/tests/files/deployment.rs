@@ -1,8 +1,7 @@
 //! Tests for regions, presets and the faults that degrade.
 
 use whitewater_scenario::distribution::Distribution;
-use whitewater_scenario::internal::{ClientRetries, client_settings_of};
-use whitewater_scenario::plan::Plan;
+use whitewater_scenario::plan::{ClientRetries, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::setting::Setting;
 
@@ -82,7 +81,7 @@ fn deployment_survives_being_written() {
 fn own_fields_override_the_preset() {
     let etcd = plan(r#"preset: "etcd", clients: [{ count: 1, every: "1s" }]"#);
     assert_eq!((etcd.timing.election_timeout_max, etcd.system.options["pre_vote"]), (2_000 * MS, 1));
-    assert!(etcd.network.is_ordered() && client_settings_of(&etcd).retries == ClientRetries::RoundRobin);
+    assert!(etcd.network.is_ordered() && etcd.client_retries == ClientRetries::RoundRobin);
     assert_eq!(plan(r#"preset: "etcd", system: "whitewater""#).system, etcd.system);
 
     let own = plan(

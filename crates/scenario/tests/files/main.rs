@@ -2,7 +2,6 @@
 
 mod actions;
 mod advice;
-mod annotations;
 mod capacity;
 mod client_settings;
 mod conditions;
@@ -26,4 +25,5 @@ mod round_trip;
 mod schema;
 mod shorthands;
 mod system_config;
+mod timeline_entries;
 mod warn;

@@ -145,7 +145,7 @@ fn saved_run_of_a_file_at_the_size_limit_opens() {
         let plan = scenario.plan(1);
         let saved = scenario.resolved_text(&plan, None);
         assert!(saved.len() > 1 << 20);
-        assert!(Scenario::parse("saved.json", &saved).unwrap().plan(1).actions().eq(plan.actions()));
+        assert!(Scenario::parse("saved.json", &saved).unwrap().plan(1).timeline == plan.timeline);
         from_plan(&plan, "A.").unwrap();
     }
 }

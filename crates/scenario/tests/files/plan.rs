@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::Chance;
 use whitewater_scenario::family::Family;
-use whitewater_scenario::measure::Measure;
-use whitewater_scenario::plan::{Bound, ClientPacing, ClientPlan, ClockPlan, Expect, InitialState, Plan};
+use whitewater_scenario::measure::{Measure, MeasureBound};
+use whitewater_scenario::plan::{Bound, Claim, ClientPacing, ClientPlan, ClockPlan, InitialState, Plan};
 use whitewater_scenario::scenario::{Scenario, Seeds};
 
 const MS: u64 = 1_000_000;
@@ -210,16 +210,14 @@ fn each_expectation_kind_parses_into_the_plan() {
         .expect
         .iter()
         .map(|expectation| match expectation {
-            Expect::Violates(property) => format!("violates {}", property.name()),
-            Expect::LeaderWithin(time) => format!("leader within {time}"),
-            Expect::CommittedAtLeast(command_count) => format!("committed {command_count}"),
-            Expect::Finally(predicate) => format!("finally {predicate}"),
-            Expect::Sometimes(predicate) => format!("sometimes {predicate}"),
-            Expect::Never(predicate) => format!("never {predicate}"),
-            Expect::Measured { measure, percent, bound: Bound::AtMost(max) } => {
+            Claim::Violates(property) => format!("violates {}", property.name()),
+            Claim::LeaderWithin(time) => format!("leader within {time}"),
+            Claim::CommittedAtLeast(command_count) => format!("committed {command_count}"),
+            Claim::Condition(quantifier, condition) => format!("{} {condition}", quantifier.name()),
+            Claim::Bound(MeasureBound { measure, percent, bound: Bound::AtMost(max) }) => {
                 format!("{measure} p{percent} at most {max}")
             }
-            Expect::Measured { measure, percent, bound: Bound::AtLeast(min) } => {
+            Claim::Bound(MeasureBound { measure, percent, bound: Bound::AtLeast(min) }) => {
                 format!("{measure} p{percent} at least {min}")
             }
         })
@@ -453,7 +451,7 @@ fn checked_in_scenarios_are_valid_and_have_expectations() {
         assert_ne!(scenario.about(), scenario.name(), "it has no description");
         assert_eq!(scenario.warnings(), [], "{}", scenario.name());
         for seed in 0..seed_count {
-            assert!(scenario.plan(seed).has_expectations(), "{}", scenario.name());
+            assert!(!scenario.plan(seed).expect.is_empty(), "{}", scenario.name());
             check_derandomized_text(&scenario, seed).unwrap_or_else(|error| panic!("{error}"));
         }
     }

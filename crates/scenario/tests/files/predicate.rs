@@ -4,7 +4,9 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
-use whitewater_scenario::predicate::{ClusterView, CompareOp, NodeField, NodeGroup, NodeView, Predicate};
+use whitewater_scenario::predicate::{
+    ClusterView, CompareOp, Condition, NodeField, NodeGroup, NodeTest, NodeView, Quantity,
+};
 
 const COVERAGE_COUNTER_NAMES: [&str; 3] = ["truncated", "split_vote", "commits"];
 
@@ -52,8 +54,8 @@ fn sample_cluster() -> FakeCluster {
     FakeCluster { nodes, logs_equal: false, coverage_counts: [2, 0, 1] }
 }
 
-fn parse_predicate(text: &str) -> Predicate {
-    Predicate::parse(text, &COVERAGE_COUNTER_NAMES).unwrap_or_else(|error| panic!("{text}: {error}"))
+fn parse_predicate(text: &str) -> Condition {
+    Condition::parse(text, &COVERAGE_COUNTER_NAMES).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
 #[test]
@@ -209,7 +211,7 @@ fn invalid_predicate_is_rejected_with_its_offset() {
         (overnested_text.as_str(), 32, "too deeply (max 32 levels)"),
     ];
     for (text, offset, message_fragment) in table {
-        let error = Predicate::parse(text, &COVERAGE_COUNTER_NAMES).expect_err(text);
+        let error = Condition::parse(text, &COVERAGE_COUNTER_NAMES).expect_err(text);
         assert_eq!(error.at, offset, "{text}: {error}");
         assert!(error.message.contains(message_fragment), "{text}: {error}");
     }
@@ -227,13 +229,13 @@ fn misspelled_keyword_gets_a_suggestion() {
         ("trem > 5", "term"),
     ];
     for (text, suggestion) in table {
-        let error = Predicate::parse(text, &COVERAGE_COUNTER_NAMES).expect_err(text);
+        let error = Condition::parse(text, &COVERAGE_COUNTER_NAMES).expect_err(text);
         assert_eq!(error.help, Some(format!("did you mean `{suggestion}`?")), "{text}");
     }
-    assert_eq!(Predicate::parse("bananas", &COVERAGE_COUNTER_NAMES).expect_err("bananas").help, None);
+    assert_eq!(Condition::parse("bananas", &COVERAGE_COUNTER_NAMES).expect_err("bananas").help, None);
 }
 
-fn any_atomic_predicate() -> impl Strategy<Value = Predicate> {
+fn any_atomic_predicate() -> impl Strategy<Value = Condition> {
     let any_compare_op = || {
         use CompareOp::{Above, AtLeast, AtMost, Below, Equal, NotEqual};
         prop::sample::select(vec![Equal, NotEqual, AtLeast, AtMost, Above, Below])
@@ -246,29 +248,39 @@ fn any_atomic_predicate() -> impl Strategy<Value = Predicate> {
     let any_role = || prop::sample::select(vec![Role::Leader, Role::Candidate, Role::Follower]);
     let any_node = || (0..63_u8).prop_map(NodeId);
     prop_oneof![
-        Just(Predicate::LeaderElected),
-        Just(Predicate::LogsEqual),
-        (0..COVERAGE_COUNTER_NAMES.len()).prop_map(|marker_index| Predicate::Marker {
+        Just(Condition::LeaderElected),
+        Just(Condition::LogsEqual),
+        (0..COVERAGE_COUNTER_NAMES.len()).prop_map(|marker_index| Condition::Marker {
             index: marker_index,
             name: COVERAGE_COUNTER_NAMES[marker_index]
         }),
-        (prop::sample::select(node_groups), any_compare_op(), any::<u64>())
-            .prop_map(|(group, compare_op, value)| Predicate::Count(group, compare_op, value)),
-        (any_field(), any_compare_op(), any::<u64>())
-            .prop_map(|(field, compare_op, value)| Predicate::Highest(field, compare_op, value)),
-        (any_node(), any_field(), any_compare_op(), any::<u64>())
-            .prop_map(|(node, field, compare_op, value)| Predicate::OfNode(node, field, compare_op, value)),
-        (any_node(), any_role()).prop_map(|(node, role)| Predicate::Plays(node, role)),
-        (any_node(), any_role()).prop_map(|(node, role)| Predicate::PlaysNot(node, role)),
+        (prop::sample::select(node_groups), any_compare_op(), any::<u64>()).prop_map(
+            |(group, compare_op, value)| Condition::compare(Quantity::NodeCount(group), compare_op, value)
+        ),
+        (any_field(), any_compare_op(), any::<u64>()).prop_map(|(field, compare_op, value)| {
+            Condition::compare(Quantity::MaxOverLiveNodes(field), compare_op, value)
+        }),
+        (any_node(), any_field(), any_compare_op(), any::<u64>()).prop_map(
+            |(node, field, compare_op, value)| Condition::compare(
+                Quantity::FieldOfNode(node, field),
+                compare_op,
+                value
+            )
+        ),
+        (any_node(), any_role(), any::<bool>()).prop_map(|(node, role, is_negated)| Condition::OfNode {
+            node,
+            test: NodeTest::Role(role),
+            is_negated
+        }),
     ]
 }
 
-fn any_predicate() -> impl Strategy<Value = Predicate> {
+fn any_predicate() -> impl Strategy<Value = Condition> {
     any_atomic_predicate().prop_recursive(4, 16, 3, |operand_strategy| {
         prop_oneof![
-            operand_strategy.clone().prop_map(|operand| Predicate::Not(Box::new(operand))),
-            prop::collection::vec(operand_strategy.clone(), 2..4).prop_map(Predicate::All),
-            prop::collection::vec(operand_strategy, 2..4).prop_map(Predicate::Any),
+            operand_strategy.clone().prop_map(|operand| Condition::Not(Box::new(operand))),
+            prop::collection::vec(operand_strategy.clone(), 2..4).prop_map(Condition::All),
+            prop::collection::vec(operand_strategy, 2..4).prop_map(Condition::Any),
         ]
     })
 }
@@ -280,12 +292,12 @@ proptest! {
     fn displayed_predicate_round_trips(predicate in any_predicate()) {
         let text = predicate.to_string();
         prop_assume!(text.len() <= 1_000);
-        prop_assert_eq!(Predicate::parse(&text, &COVERAGE_COUNTER_NAMES), Ok(predicate));
+        prop_assert_eq!(Condition::parse(&text, &COVERAGE_COUNTER_NAMES), Ok(predicate));
     }
 
     #[test]
     fn predicate_parser_never_panics_on_arbitrary_text(text in "(leader|elected|n3|not|and|or|count|term|[().<>=! é0-9]){0,30}") {
-        if let Err(error) = Predicate::parse(&text, &COVERAGE_COUNTER_NAMES) {
+        if let Err(error) = Condition::parse(&text, &COVERAGE_COUNTER_NAMES) {
             prop_assert!(error.at <= text.len() && error.width > 0);
         }
     }

@@ -4,7 +4,7 @@
 use crate::resolve_check::check_derandomized_text;
 use std::collections::BTreeMap;
 use whitewater_check::property::Property;
-use whitewater_scenario::plan::{Expect, Plan, SystemConfig};
+use whitewater_scenario::plan::{Claim, Plan, SystemConfig};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_scenario::scenario::setting::Setting;
 use whitewater_scenario::scenario::{Diagnostic, Scenario};
@@ -187,7 +187,7 @@ fn saved_failure_converted_to_regression_test_expects_only_its_violation() {
     assert_eq!(saved_failure.plan(1).expect.len(), 2, "as the run had it that the record is of");
     let regression_scenario = saved_failure.expect_recorded_failure();
     let expectations = regression_scenario.plan(1).expect;
-    assert!(matches!(expectations[..], [Expect::Violates(Property::LogMatching)]), "{expectations:?}");
+    assert!(matches!(expectations[..], [Claim::Violates(Property::LogMatching)]), "{expectations:?}");
     assert_eq!(regression_scenario.recorded_failure(), None);
 }
 

@@ -14,8 +14,7 @@ use crate::options::StandardOption;
 use crate::queue::event::Resource;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::internal::{CapacityPlan, capacity_of};
-use whitewater_scenario::plan::{Direction, Plan, Throttle};
+use whitewater_scenario::plan::{CapacityPlan, Direction, Plan, Throttle};
 
 /// The size of a message without its entries or its snapshot data.
 pub(crate) const HEADER_BYTES: u64 = 64;
@@ -88,7 +87,7 @@ pub(crate) struct Capacity {
 impl Capacity {
     /// Prepares another run, reusing the allocations. The caller must then set the rates.
     pub(crate) fn reset(&mut self, plan: &Plan) {
-        let capacity = capacity_of(plan);
+        let capacity = plan.capacity.as_ref();
         self.series = CapacitySeries::default();
         (self.is_modelled, self.is_limited) = (capacity.is_some(), capacity.is_some());
         let Some(capacity) = capacity else { return };

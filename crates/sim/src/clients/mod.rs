@@ -25,8 +25,7 @@ use std::ops::Range;
 use whitewater_check::operation::{Operation, Value};
 use whitewater_check::types::{Command, Nanos, NodeId};
 use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose, uniform_between};
-use whitewater_scenario::internal::{ClientPlace, ClientRetries};
-use whitewater_scenario::plan::{ClientPacing, ClientPlan};
+use whitewater_scenario::plan::{ClientPacing, ClientPlace, ClientPlan, ClientRetries};
 use workload::LastSeenValue;
 
 /// Positions in a client's random number stream. Each kind of random decision reads its own

@@ -4,7 +4,7 @@ use crate::clients::search::{Attempt, Circumstances};
 use crate::clients::{ClientKind, Clients, RETRY_DRAW_INDEX, Request};
 use whitewater_check::operation::Operation;
 use whitewater_check::types::{Command, Nanos, NodeId};
-use whitewater_scenario::internal::ClientRetries;
+use whitewater_scenario::plan::ClientRetries;
 
 /// How many consecutive redirects a request follows before a client that does not back off waits for the timeout.
 const MAX_REDIRECTS: u8 = 3;

@@ -14,13 +14,12 @@ use crate::sightings::SeenMessage;
 use whitewater_check::markers::Marker;
 use whitewater_check::types::{At, Command, Index, Nanos, NodeId};
 use whitewater_scenario::draws::mix;
-use whitewater_scenario::internal::{ClientMessage, MessageStage, allows_stale_reads};
-use whitewater_scenario::plan::Plan;
+use whitewater_scenario::plan::{ClientMessage, MessageStage, Plan};
 
 impl Environment {
     /// Tells the checker which nodes are configured to serve ReadIndex reads or lease reads, and which reads to leave out.
     pub(crate) fn configure_read_checks(&mut self, plan: &Plan) {
-        self.clients.accept_stale_reads = allows_stale_reads(plan);
+        self.clients.accept_stale_reads = plan.allow_stale_reads;
         for node in (0..plan.nodes).map(NodeId) {
             let has_leases = StandardOption::LeaseReads.is_on(&plan.system, node);
             if has_leases || StandardOption::ReadIndex.is_on(&plan.system, node) {

@@ -5,7 +5,7 @@ use crate::net::network::SendOutcome;
 use whitewater_check::types::{Command, Nanos, NodeId};
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::mix;
-use whitewater_scenario::internal::Geography;
+use whitewater_scenario::plan::Geography;
 use whitewater_scenario::text::nodes_in_mask;
 
 /// The routes of one group of clients.

@@ -57,7 +57,6 @@ use whitewater_check::observe::{MessageInfo, Observation};
 use whitewater_check::types::{At, Command, Entry, Index, Nanos, NodeId};
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::{KeyGenerator, KeyPurpose};
-use whitewater_scenario::internal::{client_settings_of, has_partial_writes};
 use whitewater_scenario::plan::{CrashMode, Plan, Timing};
 use whitewater_scenario::predicate::StateDependencies;
 
@@ -254,16 +253,15 @@ impl Environment {
         self.messages.iter_mut().for_each(|envelope| envelope.info.entries = 0);
         self.requests.reset();
         self.responses.reset();
-        let client_settings = client_settings_of(plan);
-        self.clients.reset(&plan.clients, client_settings.retries, plan.nodes, &self.keys);
-        self.clients.attach(&client_settings.geography.clients);
-        self.client_routes = plan_routes(&client_settings.geography, plan.nodes);
+        self.clients.reset(&plan.clients, plan.client_retries, plan.nodes, &self.keys);
+        self.clients.attach(&plan.geography.clients);
+        self.client_routes = plan_routes(&plan.geography, plan.nodes);
         self.timing = plan.timing;
         self.sync_latency = plan.disk.sync.clone();
         self.mean_latency_cache.take();
         self.crash_mode = plan.disk.crash_leaves;
         self.is_memory_the_disk = false;
-        self.has_partial_writes = has_partial_writes(plan);
+        self.has_partial_writes = plan.disk.partial_writes;
         self.checks.reset(u32::from(plan.nodes));
         self.checks.set_timing(plan.timing.election_timeout_min, plan.timing.heartbeat);
         self.configure_read_checks(plan);
@@ -274,7 +272,7 @@ impl Environment {
         self.digest = Digest::default();
         self.counters = RunCounters::default();
         (self.stored_entry_count, self.changed_condition_inputs) = (0, StateDependencies::ALL);
-        self.metrics.reset(plan, client_settings);
+        self.metrics.reset(plan);
     }
 
     /// The number of entries in all logs and stored messages, without those that snapshots have replaced.

@@ -17,8 +17,7 @@ use crate::sightings::SeenMessage;
 use whitewater_check::internal::facts::SimulatorFacts;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Index, Nanos, NodeId};
-use whitewater_scenario::internal::MessageStage;
-use whitewater_scenario::plan::MessageFilter;
+use whitewater_scenario::plan::{MessageFilter, MessageStage};
 
 /// A run is aborted if it has more than this many messages in flight.
 pub(crate) const MAX_MESSAGES_IN_FLIGHT: usize = 1 << 18;

@@ -7,7 +7,7 @@ use crate::net::tcp::MIN_RETRANSMISSION_TIMEOUT;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::{mix, uniform_between};
-use whitewater_scenario::internal::Slowdown;
+use whitewater_scenario::plan::Slowdown;
 
 /// What becomes of a message that a slow link loses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

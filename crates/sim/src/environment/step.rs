@@ -19,7 +19,7 @@ use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageName, Observation, Role};
 use whitewater_check::statement::Changed;
 use whitewater_check::types::{At, Command, Nanos, NodeId};
-use whitewater_scenario::internal::{ClientMessage, MessageStage};
+use whitewater_scenario::plan::{ClientMessage, MessageStage};
 use whitewater_scenario::predicate::StateDependencies;
 
 /// Encodes a non-joint membership as a trace record's `RecordDetail`. [`AdminEvent::members`] is the

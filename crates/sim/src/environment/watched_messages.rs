@@ -7,8 +7,7 @@ use crate::record::periods::{FaultEffect, FaultKey};
 use crate::record::trace::RecordKind;
 use crate::sightings::{SeenMessage, Sighting};
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::internal::{ClientMessage, MessageStage};
-use whitewater_scenario::plan::{Endpoint, Nth};
+use whitewater_scenario::plan::{ClientMessage, Endpoint, MessageStage, Nth};
 
 /// A trigger fires this long after its message, so that an entry with a fixed time can take its place in a shrunk run.
 pub(crate) const TRIGGER_DELAY: Nanos = 1;

@@ -5,8 +5,8 @@ use crate::explore::ExploreEvent;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::plan::{
-    Action, ClockPlan, CrashMode, DiskPlan, Interference, LinkPlan, MessageFilter, NetworkPlan, Plan,
-    ScriptedRequest, TimelineEntry, Timing, Trigger,
+    Action, ClockPlan, CrashMode, DiskPlan, Geography, Interference, LinkPlan, MessageFilter, NetworkPlan,
+    Plan, ScriptedRequest, TimelineEntry, Timing, Trigger,
 };
 
 /// One millisecond, which is the interval between two choices when a schedule becomes a scenario.
@@ -63,11 +63,15 @@ pub(super) fn exploration_plan(plan: &Plan) -> Plan {
             links: Vec::new(),
             asymmetry: plan.network.asymmetry,
         },
-        disk: DiskPlan { sync: zero_latency(), crash_leaves: CrashMode::Nothing },
+        disk: DiskPlan { sync: zero_latency(), crash_leaves: CrashMode::Nothing, partial_writes: false },
         clock: ClockPlan::default(),
         settles: false,
         settle_within: None,
         clients: Vec::new(),
+        geography: Geography::default(),
+        capacity: None,
+        compose_faults: true,
+        allow_stale_reads: false,
         chaos: Vec::new(),
         measures: Vec::new(),
         expect: Vec::new(),
@@ -80,5 +84,5 @@ pub(super) fn exploration_plan(plan: &Plan) -> Plan {
 }
 
 pub(super) fn timeline_entry_at(time: Nanos, action: Action) -> TimelineEntry {
-    TimelineEntry { due: Trigger::At(time), act: action, lasts: None, standing: false, note: None }
+    TimelineEntry::new(Trigger::At(time), action)
 }

@@ -2,7 +2,7 @@
 
 use crate::verdict::ExpectationResult;
 use crate::verdict::kind::ExpectationKind;
-use whitewater_scenario::internal::{MeasureBound, MeasureName, Measurements};
+use whitewater_scenario::measure::{Group, MeasureBound, Measurements};
 use whitewater_scenario::plan::Bound;
 
 /// The key of a bound's expectation.
@@ -13,7 +13,7 @@ pub fn bound_key(MeasureBound { measure, percent, bound }: MeasureBound) -> Stri
         Bound::AtLeast(min) => format!("at least {}", measure.format_value(min)),
     };
     // Saved results have the keys, so those of `capacity` keep their underscores.
-    if matches!(measure, MeasureName::Capacity(_)) {
+    if measure.needs_capacity() {
         return format!("{} p{percent} {limit}", measure.name());
     }
     ExpectationKind::Percentile(measure, &format!("{percent} {limit}")).to_string()
@@ -21,7 +21,7 @@ pub fn bound_key(MeasureBound { measure, percent, bound }: MeasureBound) -> Stri
 
 /// Returns true if a measured value misses a bound that limits every value.
 #[must_use]
-pub fn has_value_beyond(bound: MeasureBound, measurements: &Measurements<'_>) -> bool {
+pub fn has_value_beyond(bound: MeasureBound, measurements: &Measurements) -> bool {
     bound.limits_every_value()
         && measurements.histograms.get(&bound.measure).is_some_and(|histogram| histogram.count() > 0)
         && !check_measure_bound(bound, measurements, true).held
@@ -31,7 +31,7 @@ pub fn has_value_beyond(bound: MeasureBound, measurements: &Measurements<'_>) ->
 #[must_use]
 pub fn check_measure_bound(
     bound: MeasureBound,
-    measurements: &Measurements<'_>,
+    measurements: &Measurements,
     over_seeds: bool,
 ) -> ExpectationResult {
     let measure = bound.measure;
@@ -39,9 +39,7 @@ pub fn check_measure_bound(
     let (value, measured) = match histogram
         .and_then(|values| Some((values.quantile(bound.percent)?, values.count())))
     {
-        Some((value, 1)) if matches!(measure, MeasureName::PerRun(_)) => {
-            (Some(value), measure.format_value(value))
-        }
+        Some((value, 1)) if measure.group() == Group::PerRun => (Some(value), measure.format_value(value)),
         Some((value, count)) => (Some(value), format!("{} (samples: {count})", measure.format_value(value))),
         None if measurements.is_free_of_outages(measure) => (Some(0), "no outage".to_owned()),
         None => (None, "no samples".to_owned()),

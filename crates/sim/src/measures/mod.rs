@@ -17,42 +17,39 @@ use transfers::TransferMeasures;
 use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{At, Nanos, NodeId, Term};
-use whitewater_scenario::internal::{
-    ClientSettings, MeasureBound, MeasureDetails, MeasureName, Measurements, Quantity, RunMeasure, RunValue,
-    Statistic, track_bound,
+use whitewater_scenario::measure::{
+    Histogram, Measure, MeasureBound, MeasureDetails, Measurements, Quantity, RunValue, Statistic,
+    track_bound,
 };
-use whitewater_scenario::measure::{Histogram, Measure};
-use whitewater_scenario::plan::{Expect, Plan};
+use whitewater_scenario::plan::Plan;
 
 /// The measures of one run, and the state of those in progress.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RunMetrics {
     /// False if the run needs no measures, and once `run_for` is over.
     is_collecting: bool,
-    pub settings: ClientSettings,
     outages: OutageTracker,
     leadership: LeadershipTracker,
-    throughput: Histogram,
+    throughput: Option<u64>,
     transfers: TransferMeasures,
     message_count: u64,
     /// The values of the requested measures that need `capacity`.
-    pub capacity_histograms: BTreeMap<MeasureName, Histogram>,
+    pub capacity_histograms: BTreeMap<Measure, Histogram>,
 }
 
 impl RunMetrics {
     /// Prepares for a run of `plan`, keeping the allocations.
-    pub(crate) fn reset(&mut self, plan: &Plan, settings: ClientSettings) {
-        // A plan that was built in code can bound a measure without listing it.
-        self.is_collecting =
-            !plan.measures.is_empty() || !settings.measures.is_empty() || basic_bounds(plan).next().is_some();
-        self.outages.reset(settings.outage_threshold, &plan.clients);
+    pub(crate) fn reset(&mut self, plan: &Plan) {
+        self.is_collecting = requested_measures(plan).any(|measure| !measure.needs_capacity());
+        self.outages.reset(plan.outage_threshold, &plan.clients);
         self.leadership.reset(plan);
-        self.throughput.clear();
-        for MeasureBound { measure, bound, .. } in basic_bounds(plan) {
-            track_bound(self.histogram_mut(measure.basic().expect("the plan names only these")), bound);
+        self.throughput = None;
+        for MeasureBound { measure, bound, .. } in plan.bounds() {
+            if let Some(durations) = self.durations_mut(measure) {
+                track_bound(&mut durations.histogram, bound);
+            }
         }
         self.capacity_histograms.clear();
-        self.settings = settings;
     }
 
     /// Collects everything, requested or not, and lists the outages, so that the run can be drawn and explained.
@@ -150,7 +147,7 @@ impl RunMetrics {
         if std::mem::take(&mut self.is_collecting) {
             self.leadership.finish(now, self.outages.has_waiting_clients());
             self.outages.finish(now);
-            self.throughput.add(self.outages.answers_per_second(now));
+            self.throughput = Some(self.outages.answers_per_second(now));
             self.transfers = TransferMeasures::new(admin_requests, self.leadership.timeouts.1, now);
             self.message_count = network.sent_count();
         }
@@ -162,125 +159,112 @@ impl RunMetrics {
     }
 
     /// The period of each measure's longest sample, and of the first transfer that failed.
-    pub(crate) fn longest_periods(&self) -> BTreeMap<MeasureName, Range<Nanos>> {
-        let longest =
-            |measure| Some((MeasureName::Basic(measure), self.durations(measure)?.longest.clone()?));
+    pub(crate) fn longest_periods(&self) -> BTreeMap<Measure, Range<Nanos>> {
         let slowest_transfer = self.transfers.periods.iter().max_by_key(|period| period.end - period.start);
-        let transfers = [
-            (MeasureName::TransferTime, slowest_transfer),
-            (MeasureName::PerRun(RunMeasure::FailedTransfers), self.transfers.first_failure.as_ref()),
+        let periods = [
+            (Measure::ElectionTime, self.leadership.elections.longest.as_ref()),
+            (Measure::FailoverTime, self.leadership.failovers.longest.as_ref()),
+            (Measure::ReplacementTime, self.leadership.replacements.longest.as_ref()),
+            (Measure::CommitLatency, self.outages.latencies.longest.as_ref()),
+            (Measure::Unavailability, self.outages.outages.longest.as_ref()),
+            (Measure::TransferTime, slowest_transfer),
+            (Measure::FailedTransfers, self.transfers.first_failure.as_ref()),
         ];
-        let transfers =
-            transfers.into_iter().filter_map(|(measure, period)| Some((measure, period?.clone())));
-        Measure::ALL.into_iter().filter_map(longest).chain(transfers).collect()
+        periods.into_iter().filter_map(|(measure, period)| Some((measure, period?.clone()))).collect()
     }
 
-    fn durations(&self, measure: Measure) -> Option<&outages::Durations> {
-        match measure {
-            Measure::ElectionTime => Some(&self.leadership.elections),
-            Measure::FailoverTime => Some(&self.leadership.failovers),
-            Measure::ReplacementTime => Some(&self.leadership.replacements),
-            Measure::CommitLatency => Some(&self.outages.latencies),
-            Measure::Unavailability => Some(&self.outages.outages),
-            Measure::Throughput => None,
-        }
+    /// The samples of a measure, if they are added to its histogram while the run lasts.
+    fn durations_mut(&mut self, measure: Measure) -> Option<&mut outages::Durations> {
+        let all = [
+            (Measure::ElectionTime, &mut self.leadership.elections),
+            (Measure::FailoverTime, &mut self.leadership.failovers),
+            (Measure::ReplacementTime, &mut self.leadership.replacements),
+            (Measure::CommitLatency, &mut self.outages.latencies),
+            (Measure::Unavailability, &mut self.outages.outages),
+        ];
+        all.into_iter().find(|(other, _)| *other == measure).map(|(_, durations)| durations)
     }
 
-    fn histogram(&self, measure: Measure) -> &Histogram {
-        self.durations(measure).map_or(&self.throughput, |durations| &durations.histogram)
-    }
-
-    fn histogram_mut(&mut self, measure: Measure) -> &mut Histogram {
-        match measure {
-            Measure::ElectionTime => &mut self.leadership.elections.histogram,
-            Measure::FailoverTime => &mut self.leadership.failovers.histogram,
-            Measure::ReplacementTime => &mut self.leadership.replacements.histogram,
-            Measure::CommitLatency => &mut self.outages.latencies.histogram,
-            Measure::Unavailability => &mut self.outages.outages.histogram,
-            Measure::Throughput => &mut self.throughput,
-        }
-    }
-
-    /// A run without requests has no outages to measure, which is not the same as having none.
-    fn value_of(&self, measure: RunMeasure) -> Option<u64> {
-        let outages = &self.outages;
-        match measure {
-            RunMeasure::Downtime => outages.had_requests.then(|| outages.outages.histogram.sum() as u64),
-            RunMeasure::LongestOutage => outages.had_requests.then_some(outages.longest_outage),
-            RunMeasure::LeaderChanges => Some(self.leadership.leader_changes),
-            RunMeasure::Terms => Some(self.leadership.terms),
-            RunMeasure::UnansweredRequests => (outages.request_count > 0).then_some(outages.unanswered_count),
-            RunMeasure::MessagesPerRequest => {
-                (self.message_count * Quantity::RATIO_SCALE).checked_div(outages.request_count)
-            }
-            RunMeasure::FailedTransfers => self.transfers.failures,
-        }
-    }
-
-    /// The requested measures of a run that has stopped, as a verdict holds them. A run is complete if it has reached the
-    /// end of `run_for`.
-    pub(crate) fn results(&self, plan: &Plan, is_complete: bool) -> Vec<(Measure, Histogram)> {
-        let mut measures = plan.measures.clone();
-        for measure in basic_bounds(plan).filter_map(|bound| bound.measure.basic()) {
-            if !measures.contains(&measure) {
-                measures.push(measure);
-            }
-        }
-        let mut results =
-            Vec::from_iter(measures.into_iter().map(|measure| (measure, self.histogram(measure).clone())));
-        let mut histograms = self.capacity_histograms.clone();
-        for &name in &self.settings.measures {
+    /// `None` for a measure of `capacity` in a run that has ended too early to evaluate it.
+    fn histogram(&self, measure: Measure, plan: &Plan) -> Option<Histogram> {
+        let Self { outages, leadership, transfers, .. } = self;
+        let of_values = |values: &mut dyn Iterator<Item = u64>| {
             let mut histogram = Histogram::default();
-            for bound in self.settings.bounds.iter().filter(|bound| bound.measure == name) {
+            for bound in plan.bounds().filter(|bound| bound.measure == measure) {
                 track_bound(&mut histogram, bound.bound);
             }
-            if name == MeasureName::TransferTime {
-                for period in &self.transfers.periods {
-                    histogram.add(period.end - period.start);
-                }
-            } else if let MeasureName::PerRun(measure) = name
-                && let Some(value) = self.value_of(measure)
-            {
+            for value in values {
                 histogram.add(value);
             }
-            histograms.insert(name, histogram);
+            histogram
+        };
+        let of_value = |value: Option<u64>| of_values(&mut value.into_iter());
+        // A run without requests has no outages to measure, which is not the same as having none.
+        Some(match measure {
+            Measure::Downtime => {
+                of_value(outages.had_requests.then(|| outages.outages.histogram.sum() as u64))
+            }
+            Measure::LongestOutage => of_value(outages.had_requests.then_some(outages.longest_outage)),
+            Measure::LeaderChanges => of_value(Some(leadership.leader_changes)),
+            Measure::Terms => of_value(Some(leadership.terms)),
+            Measure::UnansweredRequests => {
+                of_value((outages.request_count > 0).then_some(outages.unanswered_count))
+            }
+            Measure::MessagesPerRequest => {
+                of_value((self.message_count * Quantity::RATIO_SCALE).checked_div(outages.request_count))
+            }
+            Measure::FailedTransfers => of_value(transfers.failures),
+            Measure::ElectionTime => leadership.elections.histogram.clone(),
+            Measure::FailoverTime => leadership.failovers.histogram.clone(),
+            Measure::ReplacementTime => leadership.replacements.histogram.clone(),
+            Measure::CommitLatency => outages.latencies.histogram.clone(),
+            Measure::Unavailability => outages.outages.histogram.clone(),
+            Measure::Throughput => of_value(self.throughput),
+            Measure::TransferTime => {
+                of_values(&mut transfers.periods.iter().map(|period| period.end - period.start))
+            }
+            Measure::CatchUpTime | Measure::LinkBytes | Measure::LinkQueue => {
+                self.capacity_histograms.get(&measure)?.clone()
+            }
+        })
+    }
+
+    /// The requested measures of a run that has stopped. A run is complete if it has reached the end of `run_for`.
+    pub(crate) fn results(&self, plan: &Plan, is_complete: bool) -> Measurements {
+        let histograms = BTreeMap::from_iter(
+            requested_measures(plan).filter_map(|measure| Some((measure, self.histogram(measure, plan)?))),
+        );
+        if histograms.is_empty() {
+            return Measurements::default();
         }
-        if results.is_empty() && histograms.is_empty() {
-            return results;
-        }
-        let mut all = Measurements::of_run(&results).histograms;
-        all.extend(histograms.iter().map(|(measure, histogram)| (*measure, histogram)));
-        let bounds = basic_bounds(plan).chain(self.settings.bounds.iter().copied());
-        let statistics =
-            all.keys().copied().map(Statistic::extreme_of).chain(bounds.map(MeasureBound::statistic));
+        let extremes = histograms.keys().copied().map(Statistic::extreme_of);
+        let statistics = extremes.chain(pooled_bounds(plan).map(MeasureBound::statistic));
         let value_in_run = |statistic: Statistic| {
-            let value = all.get(&statistic.measure)?.quantile(statistic.percent)?;
+            let value = histograms.get(&statistic.measure)?.quantile(statistic.percent)?;
             Some((statistic, RunValue { value, seed: plan.seed }))
         };
-        let seed_values = all.keys().copied().flat_map(Statistic::per_seed).filter_map(value_in_run);
+        let seed_values = histograms.keys().copied().flat_map(Statistic::per_seed).filter_map(value_in_run);
         let seed_values = seed_values.map(|(statistic, run)| (statistic, run.value)).collect();
         let details = MeasureDetails {
             // A run that ends early would look as if it had fewer outages.
             per_seed: BTreeMap::from_iter(is_complete.then_some((plan.seed, seed_values))),
             worst_runs: statistics.filter_map(value_in_run).collect(),
-            // A scenario with a fixed seed has only one run, whose verdict decides.
-            bounds: if plan.free { self.settings.bounds.clone() } else { Vec::new() },
             had_requests: self.outages.had_requests,
             unfinished_outages: self.outages.ends_in_outage.into(),
             longest_start_up: self.outages.measured_from.unwrap_or(0),
-            histograms,
-            ..MeasureDetails::default()
         };
-        details.attach_to(&mut results);
-        results
+        Measurements { histograms, details: Some(details) }
     }
 }
 
-pub(crate) fn basic_bounds(plan: &Plan) -> impl Iterator<Item = MeasureBound> {
-    plan.expect.iter().filter_map(|expectation| {
-        let &Expect::Measured { measure, percent, bound } = expectation else { return None };
-        Some(MeasureBound { measure: MeasureName::Basic(measure), percent, bound })
-    })
+/// A plan that was built in code can bound a measure without listing it.
+fn requested_measures(plan: &Plan) -> impl Iterator<Item = Measure> {
+    plan.measures.iter().copied().chain(plan.bounds().map(|bound| bound.measure))
+}
+
+/// The bounds that apply to all runs of a campaign together.
+pub(crate) fn pooled_bounds(plan: &Plan) -> impl Iterator<Item = MeasureBound> {
+    plan.bounds().filter(|bound| !bound.measure.needs_capacity())
 }
 
 #[cfg(test)]

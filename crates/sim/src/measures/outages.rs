@@ -7,9 +7,8 @@
 
 use std::ops::Range;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::internal::DEFAULT_CLIENT_TIMEOUT;
 use whitewater_scenario::measure::Histogram;
-use whitewater_scenario::plan::ClientPlan;
+use whitewater_scenario::plan::{ClientPlan, DEFAULT_CLIENT_TIMEOUT};
 
 /// A request that has no answer yet.
 #[derive(Clone, Copy, Debug)]

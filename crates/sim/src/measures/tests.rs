@@ -22,7 +22,7 @@ impl Script {
             "leader_changes", "election_time", "failover_time", "replacement_time", "commit_latency", "unavailability", "throughput"] }"#;
         let plan = Scenario::parse("a.json", text).expect("the scenario is valid").plan(1);
         let mut metrics = RunMetrics::default();
-        metrics.reset(&plan, whitewater_scenario::internal::client_settings_of(&plan));
+        metrics.reset(&plan);
         Self { metrics, plan, roles: [Role::Follower; 5], terms: [0; 5] }
     }
 
@@ -70,9 +70,8 @@ impl Script {
 
     /// The number of samples and their max.
     fn result(&self, name: &str) -> (u64, Option<u64>) {
-        let (results, measure) =
-            (self.metrics.results(&self.plan, true), MeasureName::from_name(name).unwrap());
-        let histogram = Measurements::of_run(&results).histograms[&measure];
+        let (results, measure) = (self.metrics.results(&self.plan, true), Measure::from_name(name).unwrap());
+        let histogram = &results.histograms[&measure];
         let unit = if matches!(name, "leader_changes" | "throughput") { 1 } else { MS };
         (histogram.count(), histogram.max().map(|max| max / unit))
     }

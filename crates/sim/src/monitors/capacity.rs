@@ -9,10 +9,9 @@ use crate::verdict::kind::ExpectationKind;
 use crate::view::ClusterView;
 use std::collections::BTreeMap;
 use whitewater_check::types::{Index, Nanos, NodeId};
-use whitewater_scenario::internal::MeasureBound;
-use whitewater_scenario::internal::{CapacityMeasure, MeasureName, format_bytes};
-use whitewater_scenario::measure::Histogram;
-use whitewater_scenario::plan::Bound;
+use whitewater_scenario::internal::format_bytes;
+use whitewater_scenario::measure::{Histogram, Measure, MeasureBound};
+use whitewater_scenario::plan::{Bound, Plan};
 use whitewater_scenario::text::{format_duration, nodes_in_mask};
 
 /// The number of samples per max election timeout.
@@ -113,23 +112,23 @@ impl CapacityMonitor {
     }
 
     /// The values of the requested measures that need `capacity`.
-    pub(crate) fn capacity_histograms(&self, view: &ClusterView<'_>) -> BTreeMap<MeasureName, Histogram> {
-        let with_values = |&measure: &CapacityMeasure| {
+    pub(crate) fn capacity_histograms(&self, view: &ClusterView<'_>) -> BTreeMap<Measure, Histogram> {
+        let with_values = |measure: Measure| {
             let mut histogram = Histogram::default();
             self.measurements_of(view, measure)
                 .iter()
                 .for_each(|measurement| histogram.add(measurement.value));
-            (MeasureName::Capacity(measure), histogram)
+            (measure, histogram)
         };
-        view.environment.capacity.plan.measures.iter().map(with_values).collect()
+        capacity_measures(view.plan).map(with_values).collect()
     }
 
     /// Evaluates the measures that need `capacity`, and their bounds.
     pub(crate) fn evaluate_capacity_measures(&self, view: &ClusterView<'_>) -> Vec<ExpectationResult> {
-        let plan = &view.environment.capacity.plan;
-        let is_unbounded = |measure: &&CapacityMeasure| plan.bounds.iter().all(|bound| bound.0 != **measure);
-        let unbounded = plan.measures.iter().filter(is_unbounded).map(|measure| (*measure, 100, None));
-        let bounded = plan.bounds.iter().map(|&(measure, percent, bound)| (measure, percent, Some(bound)));
+        let bounds = || view.plan.bounds().filter(|bound| bound.measure.needs_capacity());
+        let is_unbounded = |measure: &Measure| bounds().all(|bound| bound.measure != *measure);
+        let unbounded = capacity_measures(view.plan).filter(is_unbounded).map(|measure| (measure, 100, None));
+        let bounded = bounds().map(|bound| (bound.measure, bound.percent, Some(bound.bound)));
         bounded
             .chain(unbounded)
             .map(|(measure, percent, bound)| self.evaluate_measure(view, measure, percent, bound))
@@ -139,7 +138,7 @@ impl CapacityMonitor {
     fn evaluate_measure(
         &self,
         view: &ClusterView<'_>,
-        measure: CapacityMeasure,
+        measure: Measure,
         percent: u8,
         bound: Option<Bound>,
     ) -> ExpectationResult {
@@ -149,14 +148,13 @@ impl CapacityMonitor {
         let unfinished =
             measurements.last().filter(|last| !last.is_final && matches!(bound, Some(Bound::AtMost(_))));
         let found = unfinished.or(measurements.get(rank.saturating_sub(1)));
-        let is_time = measure == CapacityMeasure::CatchUpTime;
+        let is_time = measure == Measure::CatchUpTime;
         // Without a value the bound is not met, so that it cannot pass vacuously.
         let held = match bound {
             None => true,
             Some(Bound::AtMost(max)) => found.is_some_and(|found| found.is_final && found.value <= max),
             Some(Bound::AtLeast(min)) => found.is_some_and(|found| found.value >= min),
         };
-        let measure = MeasureName::Capacity(measure);
         let absence =
             if is_time { "no samples (no node fell behind)" } else { "no samples (nothing was sent)" };
         ExpectationResult {
@@ -170,8 +168,8 @@ impl CapacityMonitor {
         }
     }
 
-    fn measurements_of(&self, view: &ClusterView<'_>, measure: CapacityMeasure) -> Vec<Measurement> {
-        if measure == CapacityMeasure::CatchUpTime {
+    fn measurements_of(&self, view: &ClusterView<'_>, measure: Measure) -> Vec<Measurement> {
+        if measure == Measure::CatchUpTime {
             let finished = self.catch_up_times.iter().map(|&(value, node, is_final)| {
                 let (time, traffic) =
                     (format_duration(value), &view.environment.capacity.hosts[node.slot()].inbound);
@@ -199,10 +197,13 @@ impl CapacityMonitor {
         let pairs = view.nodes().flat_map(|from| view.nodes().map(move |to| (from, to)));
         let used_links = pairs.zip(&view.environment.capacity.links).filter(|(_, link)| link.sent_bytes > 0);
         let measurements = used_links.map(|((from, to), link)| {
-            let value =
-                if measure == CapacityMeasure::LinkBytes { link.sent_bytes } else { link.max_queued_bytes };
+            let value = if measure == Measure::LinkBytes { link.sent_bytes } else { link.max_queued_bytes };
             Measurement { value, is_final: true, text: format!("{} ({from} to {to})", format_bytes(value)) }
         });
         measurements.collect()
     }
+}
+
+fn capacity_measures(plan: &Plan) -> impl Iterator<Item = Measure> {
+    plan.measures.iter().copied().filter(|measure| measure.needs_capacity())
 }

@@ -3,8 +3,7 @@
 use crate::net::tally::Tally;
 use crate::queue::event::ScheduledEvent;
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::internal::ClientMessage;
-use whitewater_scenario::plan::{Interference, Nth};
+use whitewater_scenario::plan::{ClientMessage, Interference, Nth};
 
 #[derive(Debug)]
 pub(crate) struct ClientFilter {

@@ -137,7 +137,7 @@ impl ActionLog {
 }
 
 fn timeline_entry_at(time: Nanos, action: Action) -> TimelineEntry {
-    TimelineEntry { due: Trigger::At(time), act: action, lasts: None, standing: false, note: None }
+    TimelineEntry::new(Trigger::At(time), action)
 }
 
 #[cfg(test)]

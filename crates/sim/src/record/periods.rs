@@ -11,9 +11,8 @@ use whitewater_check::membership::Membership;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::{At, Nanos, NodeId, Term};
 use whitewater_scenario::family::Family;
-use whitewater_scenario::internal::ClientMessage;
-use whitewater_scenario::internal::MeasureName;
-use whitewater_scenario::plan::{Direction, Endpoint, Interference, Nth, Throttle};
+use whitewater_scenario::measure::Measure;
+use whitewater_scenario::plan::{ClientMessage, Direction, Endpoint, Interference, Nth, Throttle};
 use whitewater_scenario::text::nodes_in_mask;
 
 /// The outages and faults of one run.
@@ -22,7 +21,7 @@ pub struct Periods {
     /// The periods above the scenario's threshold in which a client waited and no write was acknowledged, in order.
     pub outages: Vec<Range<Nanos>>,
     /// The longest sample of each measure that is a duration, and the first of the failed transfers.
-    pub longest: BTreeMap<MeasureName, Range<Nanos>>,
+    pub longest: BTreeMap<Measure, Range<Nanos>>,
     /// The faults, ordered by their start. The crashes of the recovery check are not among them.
     pub faults: Vec<FaultPeriod>,
     /// Each committed configuration, and the end of the first step that committed it.

@@ -63,7 +63,6 @@ use crate::view::ClusterView;
 use whitewater_check::finding::Finding;
 use whitewater_check::types::{At, Command, Nanos, NodeId, Term};
 use whitewater_scenario::draws::{KeyGenerator, KeyPurpose};
-use whitewater_scenario::internal::{chaos_actions, timeline_actions};
 use whitewater_scenario::plan::{Action, Plan};
 use whitewater_scenario::predicate::StateDependencies;
 use whitewater_scenario::text::nodes_in_mask;
@@ -438,10 +437,8 @@ impl Recovery {
 
 /// Returns false if the check is certain to start with every node that could run.
 pub(crate) fn may_keep_nodes_down(plan: &Plan) -> bool {
-    let scripted_actions = timeline_actions(plan).map(|entry| entry.action);
-    let mut actions = scripted_actions.chain(chaos_actions(plan).map(|(_, action)| action));
     // A node with a damaged disk is in no quorum of the check, even while it still runs.
-    draws_bare_quorum(plan) || actions.any(|action| matches!(action, Action::Damage(_)))
+    draws_bare_quorum(plan) || plan.actions().any(|action| matches!(action, Action::Damage(_)))
 }
 
 fn draws_bare_quorum(plan: &Plan) -> bool {

@@ -7,7 +7,6 @@ use crate::recovery::Recovery;
 use crate::view::ClusterView;
 use whitewater_check::observe::Observe;
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::internal::timeline_actions;
 use whitewater_scenario::plan::{Action, Plan, TrafficAction};
 use whitewater_scenario::text::{format_duration, nodes_in_mask};
 
@@ -32,7 +31,7 @@ pub(crate) fn may_need_control(plan: &Plan) -> bool {
     let round_trip = latency.saturating_mul(2).saturating_add(plan.disk.sync.median());
     round_trip >= plan.timing.election_timeout_min / ROUND_TRIPS_PER_TIMEOUT
         || random_range(plan).is_some_and(|range| range < round_trip)
-        || timeline_actions(plan).any(|entry| entry.entry.standing && is_filter_or_drift(entry.action))
+        || plan.timeline.iter().any(|entry| entry.standing && is_filter_or_drift(&entry.act))
 }
 
 /// The longest latency and fsync of a control run.

@@ -1,6 +1,5 @@
 //! What an unfinished Raft declares that it cannot do, and which plans that rules out.
 
-use whitewater_scenario::internal::timeline_actions;
 use whitewater_scenario::plan::{Action, AdminRequest, MEMBERS_OPTION, Plan, TrafficAction};
 
 /// A part of basic Raft that a system lacks; see [`System::limitations`](super::System::limitations).
@@ -26,10 +25,10 @@ impl Limitation {
     pub fn refusal(self, plan: &Plan) -> Option<String> {
         match self {
             Self::NoPersistence => {
-                let action = timeline_actions(plan).find(|action| {
-                    needs_disk(action.action) || stops_node(action.action) && action.entry.lasts.is_some()
+                let index = plan.timeline.iter().position(|entry| {
+                    needs_disk(&entry.act) || stops_node(&entry.act) && entry.lasts.is_some()
                 })?;
-                let number = action.index + 1;
+                let number = index + 1;
                 Some(format!("the system declares no persistence, which timeline action {number} needs"))
             }
             Self::NoPreloading => (!plan.stored.is_empty()).then(|| {

@@ -40,7 +40,7 @@ use whitewater_check::internal::window::ForgottenHistory;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::ladder::LIMITED_STEPS;
-use whitewater_scenario::plan::{Expect, Plan};
+use whitewater_scenario::plan::{Claim, Plan};
 
 /// No run has more events than this, because steps, messages and queued events are numbered with 32 bits.
 const MAX_EVENTS: u64 = 4_000_000_000;
@@ -565,7 +565,7 @@ fn set_up_checks<S: System>(world: &mut World<S>, is_enabled: bool, exemptions: 
     // A reply to a write that is not yet durable is itself a violation and would end the run. Ignore
     // such replies if the scenario expects another violation, which may be a later consequence.
     if expects_violation(&world.plan)
-        && !world.plan.expect.contains(&Expect::Violates(Property::AcknowledgedMeansKept))
+        && !world.plan.expect.contains(&Claim::Violates(Property::AcknowledgedMeansKept))
     {
         world.environment.checks.ignore_replies();
     }

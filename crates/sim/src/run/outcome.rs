@@ -14,7 +14,6 @@ use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
-use whitewater_scenario::internal::Measurements;
 
 pub(super) enum Ending {
     /// The loop stopped at the end of the scenario, at a violation or at a limit.
@@ -73,14 +72,8 @@ pub(super) fn build_verdict<S: System>(
     world.environment.stop_measuring(&world.admin_requests);
     let measures =
         world.environment.metrics.results(&world.plan, world.environment.action_reports.is_complete);
-    let ReportableFailures { violation, liveness_violation: stalled, mut expectations, causes } = world
-        .collect_failures(
-            panic_finding,
-            exceeded_limit.is_none(),
-            &Measurements::of_run(&measures),
-            recovery,
-            exemptions,
-        );
+    let ReportableFailures { violation, liveness_violation: stalled, mut expectations, causes } =
+        world.collect_failures(panic_finding, exceeded_limit.is_none(), &&measures, recovery, exemptions);
     // Report an inconclusive linearizability search only if the run has not failed otherwise, and
     // the search was not caused by a Log Order violation that is a known failure.
     let has_log_order_violation = causes.iter().any(|cause| cause.property() == Property::LogOrder);

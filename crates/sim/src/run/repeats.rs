@@ -15,8 +15,7 @@ use crate::world::expectations::claim_key;
 use crate::world::scene::RunObserver;
 use whitewater_check::exemptions::Cause;
 use whitewater_check::property::Property;
-use whitewater_scenario::internal::{Claim, claims_of, deadline_of};
-use whitewater_scenario::plan::{Plan, Quantifier};
+use whitewater_scenario::plan::{Claim, Plan, Quantifier};
 
 /// What the usual check has left undecided.
 #[derive(Debug, Default)]
@@ -61,7 +60,7 @@ impl<S: System> Simulation<S> {
         let answers = self.answer(&plan, &unrecorded(settings), &verdict)?;
         self.last_run = details;
         let keys = Vec::from_iter(
-            claims_of(&plan).filter(|_| !answers.results.is_empty()).map(|claim| claim_key(&claim)),
+            plan.expect.iter().filter(|_| !answers.results.is_empty()).map(|claim| claim_key(claim)),
         );
         if is_trial || answers.variant != CheckVariant::Usual {
             drop(verdict);
@@ -127,15 +126,15 @@ fn has_stalled_or_ended_early(verdict: &Verdict) -> bool {
 
 /// Returns false for most plans, which then need neither a copy nor a trial.
 fn may_leave_questions(plan: &Plan) -> bool {
-    let can_stay_open = |claim| match claim {
+    let can_stay_open = |claim: &Claim| match claim {
         Claim::CommittedAtLeast(_) => true,
         Claim::Condition(quantifier, condition) => {
-            quantifier == Quantifier::Eventually && deadline_of(&condition).is_none()
+            *quantifier == Quantifier::Eventually && condition.deadline().is_none()
         }
         Claim::Violates(_) | Claim::LeaderWithin(_) | Claim::Bound(_) => false,
     };
     plan.settles
-        && (may_need_control(plan) || may_keep_nodes_down(plan) && claims_of(plan).any(can_stay_open))
+        && (may_need_control(plan) || may_keep_nodes_down(plan) && plan.expect.iter().any(can_stay_open))
 }
 
 /// The settings for a run of which only the results matter.

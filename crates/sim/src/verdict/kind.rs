@@ -7,7 +7,7 @@ use crate::verdict::{
     ExpectationResult, PROBE_OMITTED_KEY, RECOVERY_EXPECTATION_KEY, RECOVERY_SKIPPED_KEY, SEARCH_FINISHES_KEY,
 };
 use std::fmt;
-use whitewater_scenario::internal::MeasureName;
+use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::Quantifier;
 
 const TIMELINE_RUNS_KEY: &str = "every act of the timeline comes due";
@@ -43,9 +43,9 @@ pub enum ExpectationKind<'a> {
     Condition(Quantifier, &'a str),
     /// A percentile of a metric is within a bound. The text has the percentile and then the bound, as
     /// in `99 at most 1s`.
-    Percentile(MeasureName, &'a str),
+    Percentile(Measure, &'a str),
     /// Not an expectation, but the highest value of a measure that needs `capacity` and has no bound. It counts as met.
-    Measurement(MeasureName),
+    Measurement(Measure),
     /// The cluster recovers after faults end.
     Recovery,
     /// The liveness check was skipped because an injected fault prevents recovery. The expectation
@@ -71,13 +71,13 @@ impl<'a> ExpectationKind<'a> {
         let parse_condition = |quantifier: Quantifier| {
             Some(Self::Condition(quantifier, key.strip_prefix(quantifier.name())?.strip_prefix(' ')?))
         };
-        let parse_percentile = |measure: MeasureName| {
+        let parse_percentile = |measure: Measure| {
             // Underscores in the metric's name appear as spaces in the key.
             let mut name_words = measure.name().split('_');
             let rest = name_words.try_fold(key, |rest, word| rest.strip_prefix(word)?.strip_prefix(' '))?;
             Some(Self::Percentile(measure, rest.strip_prefix('p')?))
         };
-        let is_of_capacity = |measure: &MeasureName| matches!(measure, MeasureName::Capacity(_));
+        let is_of_capacity = |measure: &Measure| measure.needs_capacity();
         match key {
             RECOVERY_EXPECTATION_KEY => Self::Recovery,
             RECOVERY_SKIPPED_KEY => Self::RecoverySkipped,
@@ -91,10 +91,10 @@ impl<'a> ExpectationKind<'a> {
                 .or_else(|| key.strip_prefix(LEADER_WITHIN_PREFIX).map(Self::LeaderWithin))
                 .or_else(|| key.strip_prefix(COMMITTED_AT_LEAST_PREFIX).map(Self::CommittedAtLeast))
                 .or_else(|| QUANTIFIERS.into_iter().find_map(parse_condition))
-                .or_else(|| MeasureName::all().find_map(parse_percentile))
+                .or_else(|| Measure::ALL.into_iter().find_map(parse_percentile))
                 .or_else(|| {
                     key.strip_suffix(" p100")
-                        .and_then(MeasureName::from_name)
+                        .and_then(Measure::from_name)
                         .filter(is_of_capacity)
                         .map(Self::Measurement)
                 })
@@ -166,8 +166,8 @@ mod tests {
     use super::ExpectationKind as Kind;
     use super::*;
 
-    fn measure(name: &str) -> MeasureName {
-        MeasureName::from_name(name).unwrap()
+    fn measure(name: &str) -> Measure {
+        Measure::from_name(name).unwrap()
     }
 
     fn assert_round_trip(key: &str, kind: Kind<'_>) {
@@ -203,7 +203,7 @@ mod tests {
 
     #[test]
     fn percentile_expectation_key_round_trips_for_every_metric() {
-        for measure in MeasureName::all() {
+        for measure in Measure::ALL.into_iter() {
             assert_round_trip(
                 &format!("{measure} p50 at least 1"),
                 Kind::Percentile(measure, "50 at least 1"),

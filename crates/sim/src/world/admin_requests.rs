@@ -27,7 +27,6 @@ use whitewater_scenario::text::nodes_in_mask;
 impl<S: System> World<S> {
     /// Sends an admin request to the nodes in the bitmask `nodes`. `recipient` is the unresolved target
     /// from the scenario, such as "the leader". Returns `None` if the request cannot be made yet.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "the plan of a world has no annotations")]
     pub(crate) fn perform_admin_request(
         &mut self,
         nodes: u64,
@@ -85,7 +84,6 @@ impl<S: System> World<S> {
             AdminRequest::Wipe(_) => applied = self.destroy_state(nodes, Self::wipe_disk),
             AdminRequest::Restore(_) => applied = self.destroy_state(nodes, Self::restore_backup),
             AdminRequest::RestartWith(options) => self.restart_with_options(nodes, options)?,
-            _ => return None,
         }
         Some(applied)
     }

@@ -17,7 +17,6 @@ use crate::world::faults::lifetime;
 use crate::world::watch::Settlement;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Command, Nanos, NodeId};
-use whitewater_scenario::internal::reads_members_or_requests;
 use whitewater_scenario::plan::{Action, Interference, MembershipChange, Quantifier, Target};
 
 /// How long the simulator waits for a response to its own write before retrying at the next node,
@@ -254,7 +253,7 @@ impl<S: System> Controls for World<S> {
 
     fn has_fragile_expectations(&self) -> bool {
         self.expectation_watcher.expectations.iter().any(|expectation| {
-            expectation.quantifier == Quantifier::Finally && reads_members_or_requests(&expectation.condition)
+            expectation.quantifier == Quantifier::Finally && expectation.condition.reads_members_or_requests()
         })
     }
 

@@ -3,8 +3,8 @@
 pub use crate::verdict::{RECOVERY_EXPECTATION_KEY, RECOVERY_SKIPPED_KEY, SEARCH_FINISHES_KEY};
 pub use whitewater_scenario::text::format_duration;
 
-use crate::measures::basic_bounds;
 use crate::measures::bounds::{bound_key, check_measure_bound, has_value_beyond};
+use crate::measures::pooled_bounds;
 use crate::recovery::diagnosis::RecoveryReport;
 use crate::replica::System;
 use crate::verdict::ExpectationResult;
@@ -14,13 +14,11 @@ use crate::world::World;
 use crate::world::failures::expects_violation;
 use crate::world::watch::{Settlement, WatchedExpectation};
 use whitewater_check::property::Property;
-use whitewater_scenario::internal::{Claim, MeasureBound, MeasureName, Measurements, names_in};
-use whitewater_scenario::measure::{Histogram, Measure};
-use whitewater_scenario::plan::{Bound, Expect, Quantifier};
+use whitewater_scenario::measure::Measurements;
+use whitewater_scenario::plan::{Claim, Quantifier};
 use whitewater_scenario::predicate::Condition;
 
 /// The key of the results of this expectation.
-#[doc(hidden)]
 #[must_use]
 pub fn claim_key(claim: &Claim) -> String {
     match claim {
@@ -41,7 +39,7 @@ impl<S: System> World<S> {
     pub(crate) fn evaluate_expectations(
         &self,
         ended_normally: bool,
-        measurements: &Measurements<'_>,
+        measurements: &Measurements,
         recovery: &RecoveryReport,
     ) -> Vec<ExpectationResult> {
         let violated_property = self.violated_safety_property();
@@ -56,7 +54,7 @@ impl<S: System> World<S> {
             Quantifier::BeforeRecovery | Quantifier::Eventually => {
                 expectation.result_before_recovery.is_some()
             }
-            Quantifier::Sometimes | Quantifier::Never | Quantifier::Always | _ => true,
+            Quantifier::Sometimes | Quantifier::Never | Quantifier::Always => true,
         };
         let applicable_conditions = self.expectation_watcher.expectations.iter().filter(is_applicable);
         let mut indexed_results: Vec<_> = applicable_conditions
@@ -70,8 +68,6 @@ impl<S: System> World<S> {
         indexed_results.sort_by_key(|(index, _)| *index);
         let mut results: Vec<ExpectationResult> =
             indexed_results.into_iter().map(|(_, result)| result).collect();
-        let per_run_bounds = self.environment.metrics.settings.bounds.iter();
-        results.extend(per_run_bounds.map(|bound| check_measure_bound(*bound, measurements, self.plan.free)));
         results.extend_from_slice(&self.monitors.capacity.results);
         results.extend(recovery.skip_reason.clone().map(|reason| ExpectationResult {
             held: true,
@@ -103,9 +99,10 @@ impl<S: System> World<S> {
     }
 
     /// Makes the run fail for each bound of which it has a value beyond the limit.
-    pub(crate) fn enforce_limits(&self, results: &mut [ExpectationResult], measurements: &Measurements<'_>) {
-        let bounds = basic_bounds(&self.plan).chain(self.environment.metrics.settings.bounds.iter().copied());
-        for key in bounds.filter(|bound| has_value_beyond(*bound, measurements)).map(bound_key) {
+    pub(crate) fn enforce_limits(&self, results: &mut [ExpectationResult], measurements: &Measurements) {
+        for key in
+            pooled_bounds(&self.plan).filter(|bound| has_value_beyond(*bound, measurements)).map(bound_key)
+        {
             for result in results.iter_mut().filter(|result| !result.held && result.what == key) {
                 result.over_seeds = false;
             }
@@ -138,8 +135,8 @@ impl<S: System> World<S> {
     /// expectation on a cluster condition, which `condition_result` evaluates.
     fn evaluate_run_expectation(
         &self,
-        expectation: &Expect,
-        measurements: &Measurements<'_>,
+        expectation: &Claim,
+        measurements: &Measurements,
         recovery: &RecoveryReport,
     ) -> Option<ExpectationResult> {
         let counters = &self.environment.counters;
@@ -150,7 +147,7 @@ impl<S: System> World<S> {
             over_seeds: false,
         };
         Some(match expectation {
-            Expect::Violates(property) => {
+            Claim::Violates(property) => {
                 let violated_properties = self.violated_properties(recovery);
                 let passed = violated_properties.contains(property);
                 let reported_property = if passed { Some(property) } else { violated_properties.first() };
@@ -160,12 +157,12 @@ impl<S: System> World<S> {
                 };
                 make_result(passed, ExpectationKind::Violation(property.name()), measured.to_owned())
             }
-            Expect::LeaderWithin(time_limit) => {
+            Claim::LeaderWithin(time_limit) => {
                 let passed = counters.first_election_at.is_some_and(|time| time <= *time_limit);
                 let measured = counters.first_election_at.map_or("no leader".to_owned(), format_duration);
                 make_result(passed, ExpectationKind::LeaderWithin(&format_duration(*time_limit)), measured)
             }
-            Expect::CommittedAtLeast(min_commits) => {
+            Claim::CommittedAtLeast(min_commits) => {
                 let total = self.environment.clients.committed_request_count;
                 let in_time = self.recovery.map_or(total, |recovery| recovery.earlier_commits);
                 let commits = match self.expectation_watcher.settlement {
@@ -185,11 +182,10 @@ impl<S: System> World<S> {
                     measured,
                 )
             }
-            &Expect::Measured { measure, percent, bound } => {
-                let bound = MeasureBound { measure: MeasureName::Basic(measure), percent, bound };
-                check_measure_bound(bound, measurements, self.plan.free)
-            }
-            Expect::Finally(_) | Expect::Sometimes(_) | Expect::Never(_) => return None,
+            // The monitor has evaluated those at the end of `run_for`.
+            Claim::Bound(bound) if bound.measure.needs_capacity() => return None,
+            Claim::Bound(bound) => check_measure_bound(*bound, measurements, self.plan.free),
+            Claim::Condition(..) => return None,
         })
     }
 
@@ -222,10 +218,10 @@ impl<S: System> World<S> {
         };
         let conditions = self.expectation_watcher.expectations.iter().filter(|it| it.awaits_settlement());
         let counts = self.plan.expect.iter().filter(
-            |expectation| matches!(expectation, Expect::CommittedAtLeast(min) if *min > recovery.earlier_commits),
+            |expectation| matches!(expectation, Claim::CommittedAtLeast(min) if *min > recovery.earlier_commits),
         );
         let claims = conditions.map(|it| Claim::Condition(it.quantifier, it.condition.clone()));
-        claims.chain(counts.map(Claim::from)).map(|claim| claim_key(&claim)).collect()
+        claims.chain(counts.cloned()).map(|claim| claim_key(&claim)).collect()
     }
 
     /// Saves the results that depend on the final state, before the last probes change the cluster.
@@ -293,7 +289,7 @@ impl<S: System> World<S> {
             (first_true_time.is_none(), describe_first_true_time("at"))
         } else if *quantifier == Quantifier::Always {
             let counterexample = expectation.counterexample.clone().map(|(_, text)| text);
-            let text = if names_in(condition).is_empty() {
+            let text = if condition.node_names().is_empty() {
                 "true throughout run_for"
             } else {
                 "true ever since its nodes were named"
@@ -303,7 +299,7 @@ impl<S: System> World<S> {
             self.evaluate_eventual_condition(expectation)
         } else if condition.holds(&self.cluster_view()) {
             (true, "yes".to_owned())
-        } else if condition.as_predicate().is_some() {
+        } else if condition.is_simple() {
             (false, "no".to_owned())
         } else {
             (false, format!("no: {}", condition.describe_values(&self.cluster_view()).join(", ")))
@@ -314,26 +310,6 @@ impl<S: System> World<S> {
         let key = ExpectationKind::Condition(*quantifier, &condition.to_string()).to_string();
         ExpectationResult { what: key, measured, held: passed, over_seeds }
     }
-}
-
-/// Compares a percentile of a metric's samples with a bound. The expectation fails if there are no
-/// samples, so that it cannot pass vacuously, except that `unavailability` is then zero.
-#[must_use]
-pub fn check_bound(
-    measure: Measure,
-    percentile: u8,
-    bound: Bound,
-    histogram: &Histogram,
-    over_seeds: bool,
-) -> ExpectationResult {
-    let bound = MeasureBound { measure: MeasureName::Basic(measure), percent: percentile, bound };
-    check_measure_bound(bound, &Measurements::new([(&measure, histogram)]), over_seeds)
-}
-
-/// Formats a metric's value in the metric's unit.
-#[must_use]
-pub fn format_measure(measure: Measure, value: u64) -> String {
-    MeasureName::Basic(measure).format_value(value)
 }
 
 /// Builds the result for a run that did not terminate, with `reason` as the measured text.

@@ -13,8 +13,8 @@ use std::ops::BitOr;
 use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::{Property, PropertyClass};
-use whitewater_scenario::internal::Measurements;
-use whitewater_scenario::plan::{Expect, Plan, Quantifier};
+use whitewater_scenario::measure::Measurements;
+use whitewater_scenario::plan::{Claim, Plan, Quantifier};
 
 /// The failures of a run that remain after waived properties and known failures are removed.
 pub(crate) struct ReportableFailures {
@@ -28,7 +28,7 @@ pub(crate) struct ReportableFailures {
 /// Returns true if the plan expects a property violation. The list of known failures does not apply
 /// to such a plan.
 pub(crate) fn expects_violation(plan: &Plan) -> bool {
-    plan.expect.iter().any(|expectation| matches!(expectation, Expect::Violates(_)))
+    plan.expect.iter().any(|expectation| matches!(expectation, Claim::Violates(_)))
 }
 
 impl<S: System> World<S> {
@@ -37,7 +37,7 @@ impl<S: System> World<S> {
         &self,
         panic_finding: Option<Finding>,
         ended_normally: bool,
-        measurements: &Measurements<'_>,
+        measurements: &Measurements,
         recovery: &RecoveryReport,
         exemptions: &Exemptions,
     ) -> ReportableFailures {

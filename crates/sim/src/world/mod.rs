@@ -72,7 +72,6 @@ use whitewater_check::internal::facts::SimulatorFacts;
 use whitewater_check::markers::Marker;
 use whitewater_check::observe::{Observe, Role};
 use whitewater_check::types::{At, NodeId};
-use whitewater_scenario::internal::composes_faults;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::predicate::StateDependencies;
 
@@ -122,9 +121,10 @@ impl<S: System> World<S> {
     /// Creates a cluster that has not started, reusing an earlier run's allocations if given.
     pub(crate) fn new(
         systems: NodeSystems<S>,
-        plan: Plan,
+        mut plan: Plan,
         reusable_buffers: Option<(Environment, Payloads<Message<S>>)>,
     ) -> Self {
+        plan.reset_idle_settings();
         let (mut environment, payloads) = reusable_buffers.unwrap_or_else(|| {
             let mut environment = Environment::new();
             if S::interleaver().is_some() {
@@ -150,7 +150,7 @@ impl<S: System> World<S> {
             systems,
             replicas,
             timeline,
-            faults: ActiveFaults::new(!composes_faults(&plan)),
+            faults: ActiveFaults::new(!plan.compose_faults),
             nemesis: Nemesis::new(&plan, &environment.keys),
             expectation_watcher: ExpectationWatcher::new(&plan),
             monitors: Monitors::new(&plan),
@@ -164,9 +164,7 @@ impl<S: System> World<S> {
             step_digests: None,
             observer: None,
             stop_requested: false,
-            // Strip the plan's action IDs, extended trigger conditions and timeline expectations last, because
-            // the initializers above read them.
-            plan: plan.without_annotations(),
+            plan,
             environment,
             payloads,
         }

@@ -4,10 +4,7 @@ use crate::node::selection::{pick_random_nodes, turn_of};
 use crate::replica::System;
 use crate::world::World;
 use whitewater_scenario::draws::Key;
-use whitewater_scenario::internal::{
-    NodeNames, NodeReference, TargetField, client_settings_of, message_trigger_of, node_names_of,
-};
-use whitewater_scenario::plan::{Action, Plan, Target};
+use whitewater_scenario::plan::{Action, NodeNames, NodeReference, Plan, Target, TargetField};
 
 /// Where an action is in the plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,20 +42,22 @@ pub(crate) struct NamedNodes {
 
 impl NamedNodes {
     pub(super) fn new(plan: &Plan) -> Self {
-        let scripted = plan.actions().enumerate().map(|(index, entry)| (Place::Timeline(index), &entry.act));
+        let scripted =
+            plan.timeline.iter().enumerate().map(|(index, entry)| (Place::Timeline(index), &entry.names));
         let random = plan.chaos.iter().enumerate().flat_map(|(rule, chaos)| {
             chaos
                 .pick
                 .iter()
                 .enumerate()
-                .map(move |(choice, pick)| (Place::Chaos { rule, choice }, &pick.act))
+                .map(move |(choice, pick)| (Place::Chaos { rule, choice }, &pick.names))
         });
         let mut actions = Vec::from_iter(
             scripted
                 .chain(random)
-                .filter_map(|(place, action)| Some((place, node_names_of(action)?.clone()))),
+                .filter(|(_, names)| !names.is_empty())
+                .map(|(place, names)| (place, names.clone())),
         );
-        if actions.is_empty() && plan.actions().all(|entry| message_trigger_of(entry).is_none()) {
+        if actions.is_empty() && plan.timeline.iter().all(|entry| entry.due.message().is_none()) {
             return Self::default();
         }
         let mut names = Vec::new();
@@ -74,7 +73,7 @@ impl NamedNodes {
                 is_given: false,
             }));
         }
-        let regions = client_settings_of(plan).geography.regions.iter().map(|(_, nodes)| *nodes).collect();
+        let regions = plan.geography.regions.iter().map(|(_, nodes)| *nodes).collect();
         Self { actions, names, regions }
     }
 

@@ -25,7 +25,7 @@ use whitewater_check::finding::Findings;
 use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress};
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
-use whitewater_scenario::predicate::{self, Predicate};
+use whitewater_scenario::predicate::Condition;
 
 /// A generous bound on how many entries an unfinished step may have appended to a log.
 const MAX_ENTRIES_PER_STEP: u64 = 1 << 16;
@@ -150,13 +150,7 @@ pub trait ClusterState {
     fn reaches(&self, from: NodeId, to: NodeId) -> bool;
 
     /// Returns true if a condition on the cluster's state, such as `term == 1`, is true now.
-    fn holds(&self, predicate: &Predicate) -> bool;
-
-    /// Like [`ClusterState::holds`], but accepts any scenario condition. The default implementation
-    /// returns false for a condition that is not a plain [`Predicate`].
-    fn satisfies(&self, condition: &predicate::Condition) -> bool {
-        condition.as_predicate().is_some_and(|predicate| self.holds(predicate))
-    }
+    fn holds(&self, condition: &Condition) -> bool;
 
     /// The violations found so far.
     fn findings(&self) -> Option<&Findings> {
@@ -409,11 +403,7 @@ impl<R: Replica> ClusterState for LiveClusterView<'_, R> {
         !self.environment.network.is_cut(from, to)
     }
 
-    fn holds(&self, predicate: &Predicate) -> bool {
-        predicate.holds(self)
-    }
-
-    fn satisfies(&self, condition: &predicate::Condition) -> bool {
+    fn holds(&self, condition: &Condition) -> bool {
         condition.holds(self)
     }
 

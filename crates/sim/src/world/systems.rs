@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::NodeId;
-use whitewater_scenario::internal::{SystemConfigExt, chaos_actions, timeline_actions};
+use whitewater_scenario::internal::SystemConfigExt;
 use whitewater_scenario::per_node::split_node_prefix;
 use whitewater_scenario::plan::{
     Action, AdminRequest, LossDetection, MEMBERS_OPTION, Plan, SystemConfig, Target,
@@ -76,13 +76,10 @@ impl<S: System> NodeSystems<S> {
         // cannot work. A scenario with random faults is still useful without them.
         if !systems.can_force_timeouts()
             && plan.chaos.is_empty()
-            && let Some(timeout_action) = timeline_actions(plan)
-                .find(|timeline_entry| matches!(timeline_entry.action, Action::Timeout(_)))
+            && let Some(index) =
+                plan.timeline.iter().position(|entry| matches!(entry.act, Action::Timeout(_)))
         {
-            return Err(cannot_force_timeout_error(
-                plan,
-                &format!("timeline action {}", timeout_action.index + 1),
-            ));
+            return Err(cannot_force_timeout_error(plan, &format!("timeline action {}", index + 1)));
         }
         Ok(systems)
     }
@@ -300,7 +297,6 @@ impl std::fmt::Display for ActionLocation {
 }
 
 fn located_actions(plan: &Plan) -> impl Iterator<Item = (&Action, ActionLocation)> {
-    let scripted_actions =
-        timeline_actions(plan).map(|entry| (entry.action, ActionLocation(Some(entry.index))));
-    scripted_actions.chain(chaos_actions(plan).map(|(_, action)| (action, ActionLocation(None))))
+    let location = |index| ActionLocation((index < plan.timeline.len()).then_some(index));
+    plan.actions().enumerate().map(move |(index, action)| (action, location(index)))
 }

@@ -6,7 +6,6 @@ use crate::outcomes::acts_in;
 use crate::run::Run;
 use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::internal::{chaos_actions, client_settings_of};
 use whitewater_scenario::plan::{Action, Interference, Nth, Target, TimelineEntry, TrafficAction, Trigger};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
@@ -91,9 +90,8 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
 fn follows_delayed_crash(run: &Run, entry: &TimelineEntry, records: &[Record]) -> bool {
     let time = records[records.len() - 1].time;
     let mut simultaneous = records.iter().rev().take_while(|other| other.time == time);
-    let scripted = run.plan.timeline.iter().map(|entry| &entry.act);
-    let mut actions = scripted.chain(chaos_actions(&run.plan).map(|(_, action)| action));
-    entry.due.condition().is_some()
+    let mut actions = run.plan.actions();
+    entry.due.awaited().is_some()
         && simultaneous.any(|other| other.what == RecordKind::Crashed)
         && actions.any(|action| matches!(action, Action::CrashAfterEffects(..)))
 }
@@ -222,7 +220,7 @@ fn selected_count(records: &[Record], filter: &[Fault]) -> Option<u64> {
 
 /// The trace has no record of a connection that a filter has blocked, or of the link that a client's message needed.
 fn may_block_connection(run: &Run, filter: &Fault) -> bool {
-    let has_regions = !client_settings_of(&run.annotated_plan).geography.regions.is_empty();
+    let has_regions = !run.plan.geography.regions.is_empty();
     let forwards = run.plan.system.options.keys().any(|name| name.ends_with("forward"));
     (run.plan.network.is_ordered() || has_regions || forwards)
         && matches!(filter.effect, Effect::Filter(selector, _) if selector.kind.is_none() && selector.term.is_none())

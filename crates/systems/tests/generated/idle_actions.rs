@@ -30,7 +30,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
     let sizes_follow_sessions = run.plan.system.name == "whitewater-service" && !run.plan.clients.is_empty();
     // Other entries may depend on an entry's ID, its names, or the time at which it ran.
     let is_idle = |index: &usize| {
-        let entry = &run.annotated_plan.timeline[*index];
+        let entry = &run.plan.timeline[*index];
         let report = &reports.timeline[*index];
         // A node that ignores a timeout still restarts its timer. `outcomes` checks that it did no more.
         report.no_effect.is_some_and(|reason| reason != NoEffect::NoElection)
@@ -39,7 +39,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
             && !(sizes_follow_sessions && matches!(entry.act, Action::Request(..) | Action::Ask(..)))
             && report.waited_since.is_none()
             && matches!(entry.due, Trigger::At(_))
-            && entry.act == run.plan.timeline[*index].act
+            && entry.id.is_none() && entry.names.is_empty()
             && run
                 .scenario_records()
                 .iter()
@@ -50,7 +50,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         return Ok(());
     }
     let index = idle_indexes[run.plan.seed as usize % idle_indexes.len()];
-    let mut plan = run.annotated_plan.clone();
+    let mut plan = run.plan.clone();
     let entry = &mut plan.timeline[index];
     *entry = TimelineEntry { act: Action::Nothing, lasts: None, standing: false, ..entry.clone() };
     plan.settles = false;

@@ -4,7 +4,6 @@ use crate::run::Run;
 use crate::{Finding, reference};
 use std::collections::BTreeMap;
 use whitewater_check::observe::Role;
-use whitewater_scenario::internal::Measurements;
 use whitewater_scenario::measure::Histogram;
 use whitewater_scenario::plan::Action;
 use whitewater_sim::trace::{Record, RecordKind};
@@ -14,7 +13,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         return Ok(());
     }
     let expected = reference::samples(&run.plan, &run.verdict, run.outage_threshold, run.backs_off);
-    for (measure, histogram) in Measurements::of_run(&run.verdict.measures).histograms {
+    for (&measure, histogram) in &run.verdict.measures.histograms {
         let Some(samples) = expected.get(measure.name()) else { continue };
         let mut reference = Histogram::default();
         samples.iter().for_each(|sample| reference.add(*sample));

@@ -6,11 +6,11 @@ use crate::model::{Effect, Fault, faults_of, logged_actions, mask_of};
 use crate::run::Run;
 use std::collections::BTreeMap;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::internal::ClientMessage::{Reply, Request};
-use whitewater_scenario::internal::MessageStage::{Delivered, Sent};
-use whitewater_scenario::internal::{MessageStage, MessageTrigger, message_trigger_of};
+use whitewater_scenario::plan::ClientMessage::{Reply, Request};
+use whitewater_scenario::plan::MessageStage::{Delivered, Sent};
 use whitewater_scenario::plan::{
-    Action, Endpoint, Interference, MessageSelector, Nth, Target, TrafficAction, Trigger,
+    Action, Endpoint, Interference, MessageSelector, MessageStage, MessageTrigger, Nth, Target,
+    TrafficAction, Trigger,
 };
 use whitewater_sim::internal::SeenMessage;
 use whitewater_sim::trace::{Record, RecordKind};
@@ -103,14 +103,14 @@ pub(crate) fn check_waiting_deliveries(run: &Run) -> Result<(), Finding> {
 
 pub(crate) fn check_triggers(run: &Run) -> Result<(), Finding> {
     let records = run.scenario_records();
-    for (index, entry) in run.annotated_plan.actions().enumerate() {
-        let Some(MessageTrigger { stage, selector, .. }) = message_trigger_of(entry) else {
+    for (index, entry) in run.plan.timeline.iter().enumerate() {
+        let Some(MessageTrigger { stage, selector, .. }) = entry.due.message() else {
             continue;
         };
         let report = &run.details.periods.actions.timeline[index];
         let fired = report.fired_on.map(|sighting| (sighting.time, sighting.message));
         if let Some(time) = report.waited_since.or(ran_at(records, index)) {
-            let due = fired.zip(entry.due.condition()).map(|((time, _), (_, delay))| time + delay.max(1));
+            let due = fired.zip(entry.due.awaited()).map(|((time, _), (_, delay))| time + delay.max(1));
             require!(
                 due == Some(time),
                 "an entry does not follow its message",

@@ -6,10 +6,9 @@
 
 use crate::run::Run;
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::internal::{ClientMessage, LinkEffect};
 use whitewater_scenario::plan::{
-    Action, AdminRequest, Direction, Interference, MessageSelector, Nth, Target, TimelineEntry,
-    TrafficAction, Trigger,
+    Action, AdminRequest, ClientMessage, Direction, Interference, LinkEffect, MessageSelector, Nth, Target,
+    TimelineEntry, TrafficAction, Trigger,
 };
 use whitewater_sim::trace::{DiskState, RecordKind};
 

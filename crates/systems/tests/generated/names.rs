@@ -8,14 +8,13 @@ use std::collections::BTreeMap;
 use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::duration;
-use whitewater_scenario::internal::{NodeReference, TargetField, client_settings_of};
-use whitewater_scenario::plan::{Action, Target};
+use whitewater_scenario::plan::{Action, NodeReference, Target, TargetField};
 use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::trace::RecordKind;
 
 pub(crate) fn check(run: &Run) -> Result<(), Finding> {
     let (records, logged) = (run.scenario_records(), logged_actions(run));
-    let regions = client_settings_of(&run.annotated_plan).geography.regions;
+    let regions = &run.plan.geography.regions;
     let reports = &run.details.periods.actions.timeline;
     let named = BTreeMap::from_iter(reports.iter().flat_map(|report| report.names.clone()));
     for (position, record) in records.iter().enumerate().filter(|(_, record)| record.what == RecordKind::Act)
@@ -86,7 +85,7 @@ pub(crate) fn check_deadlines(run: &Run) -> Result<(), Finding> {
 /// `holds` gets bitmasks of the leaders and of the nodes that are down. Returns `None` if it changes back and forth at one
 /// instant or turns true at that of the entry, because the trace does not tell which event did that.
 fn meets_deadline(run: &Run, holds: fn(u64, u64) -> bool, limit: Nanos) -> Option<bool> {
-    let index = run.annotated_plan.actions().position(|entry| entry.id() == Some("c"))?;
+    let index = run.plan.timeline.iter().position(|entry| entry.id.as_deref() == Some("c"))?;
     let (mut leaders, mut down, mut changes) = (0, 0, Vec::<(Nanos, bool)>::new());
     let mut turned_at = Vec::new();
     for record in run.scenario_records() {

@@ -3,9 +3,7 @@
 use crate::generator::runner_for;
 use serde_json::Value;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::internal::ClientRetries;
-use whitewater_scenario::internal::{NodeNames, client_settings_of, node_names_of};
-use whitewater_scenario::plan::{Plan, TimelineEntry};
+use whitewater_scenario::plan::{ClientRetries, NodeNames, Plan, TimelineEntry};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::RunDetails;
 use whitewater_sim::run::Settings;
@@ -18,8 +16,6 @@ const MAX_EVENTS: u64 = 30_000_000;
 pub(crate) struct Run {
     /// The file, with its random values drawn.
     pub(crate) plan: Plan,
-    /// The same with its IDs, names and expectations.
-    pub(crate) annotated_plan: Plan,
     pub(crate) outage_threshold: Nanos,
     pub(crate) backs_off: bool,
     pub(crate) verdict: Verdict,
@@ -45,11 +41,10 @@ impl Run {
             details.causes = runner.causes();
         }
         Self {
-            backs_off: client_settings_of(&plan).retries != ClientRetries::OnTimeout
-                || client_settings_of(&plan).geography.clients.iter().any(|place| place.node.is_some()),
-            outage_threshold: client_settings_of(&plan).outage_threshold,
-            plan: plan.clone().without_annotations(),
-            annotated_plan: plan,
+            backs_off: plan.client_retries != ClientRetries::OnTimeout
+                || plan.geography.clients.iter().any(|place| place.node.is_some()),
+            outage_threshold: plan.outage_threshold,
+            plan,
             verdict,
             details,
         }
@@ -62,7 +57,7 @@ impl Run {
 
     /// The names that an entry gives or uses.
     pub(crate) fn names_of(&self, index: usize) -> Option<&NodeNames> {
-        node_names_of(&self.annotated_plan.timeline[index].act)
+        Some(&self.plan.timeline[index].names).filter(|names| !names.is_empty())
     }
 
     /// The trace before the recovery check.

@@ -52,12 +52,12 @@ fn shorthands_and_saved_files_give_the_same_plan() {
         assert_eq!(short.plan(1), plan, "{file}");
         for saved in [parse(&short.resolved_text(&plan, None)), from_plan(&plan, "A.").unwrap()] {
             let saved = saved.plan(1);
-            assert!(saved.actions().eq(plan.actions()) && saved.chaos == plan.chaos, "{file}");
-            assert!(saved.expected_conditions().eq(plan.expected_conditions()), "{file}");
+            assert!(saved.timeline == plan.timeline && saved.chaos == plan.chaos, "{file}");
+            assert!(saved.expect == plan.expect, "{file}");
         }
         // The shrinker removes entries and regions that others refer to.
         let later_half = Plan {
-            timeline: plan.actions().skip(plan.actions().count() / 2).cloned().collect(),
+            timeline: plan.timeline.iter().skip(plan.timeline.len() / 2).cloned().collect(),
             ..plan.clone()
         };
         let errors = from_plan(&later_half, "A.").err().unwrap_or_default();

@@ -3,7 +3,7 @@
 use crate::runs::{load_scenario, run_plan};
 use std::collections::BTreeSet;
 use whitewater_scenario::family::Family;
-use whitewater_scenario::internal::{KNOWN_OPTIONS, capacity_of};
+use whitewater_scenario::internal::KNOWN_OPTIONS;
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::Outcome;
@@ -41,7 +41,7 @@ fn assert_all_pairs_meet(system: &str, options: &[&'static str]) {
         plan.system.options.retain(|name, _| options.contains(&name.as_str()));
         let is_raised = |&(name, lowest): &(&'static str, _)| (name, Some(value_of(&plan, name)) > lowest);
         let mut present = BTreeSet::from_iter(lowest_values.iter().map(is_raised));
-        present.insert(("overtaking", capacity_of(&plan).is_some_and(|capacity| capacity.overtaking)));
+        present.insert(("overtaking", plan.capacity.as_ref().is_some_and(|capacity| capacity.overtaking)));
         let verdict = run_plan(plan, &Settings::default());
         assert_eq!(verdict.outcome(), Outcome::Held, "seed {seed}: {:?}", verdict.failures().next());
         present.extend(

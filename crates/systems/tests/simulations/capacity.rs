@@ -2,8 +2,7 @@
 
 use crate::runs::{load_scenario, run_plan};
 use whitewater_scenario::draws::Chance;
-use whitewater_scenario::internal::{CapacityPlan, PlanSettings};
-use whitewater_scenario::plan::Plan;
+use whitewater_scenario::plan::{CapacityPlan, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::TraceRetention;

@@ -2,7 +2,7 @@
 
 use crate::runs::run_plan;
 use std::ops::RangeInclusive;
-use whitewater_scenario::internal::{MeasureName, Measurements};
+use whitewater_scenario::measure::{Measure, Measurements};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::Outcome;
@@ -24,13 +24,13 @@ fn measure(name: &str, fields: &str, client: &str, faults: &[&str]) -> Vec<u64> 
     );
     let scenario = Scenario::parse("a.json", &text).unwrap_or_else(|errors| panic!("{}", errors[0]));
     let (measure, unit) = (
-        MeasureName::from_name(name).expect("it is a measure"),
+        Measure::from_name(name).expect("it is a measure"),
         if name == "leader_changes" { 1 } else { 1_000_000 },
     );
     let mut values = Vec::from_iter((1..=15).map(|seed| {
         let verdict = run_plan(scenario.plan(seed), &Settings::default());
         assert!(verdict.outcome() == Outcome::Held, "seed {seed} of {text}");
-        (Measurements::of_run(&verdict.measures).histograms[&measure].sum() / unit) as u64
+        (verdict.measures.histograms[&measure].sum() / unit) as u64
     }));
     values.sort_unstable();
     values

@@ -8,7 +8,7 @@ use whitewater_check::markers::Marker;
 use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::Plan;
-use whitewater_scenario::predicate::Predicate;
+use whitewater_scenario::predicate::Condition;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::scene::ClusterState;
@@ -115,7 +115,7 @@ fn observed_state_agrees_with_trace_and_predicates() {
     let coverage_marker_names: Vec<&'static str> =
         Marker::ALL.iter().map(|coverage_marker| coverage_marker.name()).collect();
     let has_leader_predicate =
-        Predicate::parse("count(leaders) > 0", &coverage_marker_names).expect("it is one");
+        Condition::parse("count(leaders) > 0", &coverage_marker_names).expect("it is one");
     let (down_node_counts, verdict) = observe_run(load_plan("campaign/small", 5), move |cluster| {
         let nodes = (0..cluster.nodes()).map(NodeId);
         let is_leader = |node| cluster.server(node).up && cluster.look(node).role == Role::Leader;

@@ -2,7 +2,6 @@
 
 use crate::runs::load_scenario;
 use std::collections::BTreeSet;
-use whitewater_scenario::internal::PlanSettings;
 use whitewater_scenario::plan::{CrashMode, Plan};
 use whitewater_sim::decoded::{TraceEvent, WriteStep};
 use whitewater_sim::run::Settings;

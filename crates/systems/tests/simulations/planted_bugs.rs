@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use whitewater_check::property::Property;
-use whitewater_scenario::plan::Expect;
+use whitewater_scenario::plan::Claim;
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::TraceRetention;
@@ -213,7 +213,7 @@ impl CampaignRunner {
         self.run_with_settings(campaign, seed, bug, &settings)
     }
 
-    fn run_expecting(&mut self, bug: &Bug, seed: u64, expectations: impl Iterator<Item = Expect>) -> Verdict {
+    fn run_expecting(&mut self, bug: &Bug, seed: u64, expectations: impl Iterator<Item = Claim>) -> Verdict {
         let mut plan = self.scenarios[bug.campaign()].plan(seed);
         plan.system.bug = Some(bug.name.to_owned());
         plan.expect.extend(expectations);
@@ -270,7 +270,7 @@ fn every_planted_bug_causes_its_expected_failures_on_its_listed_seed() {
         // Many bugs first show up as a premature reply, which would end the run. Declaring the safety
         // violation as expected makes the run continue until that violation occurs.
         let expectations = symptoms.iter().filter_map(|symptom| {
-            if let Safety(property) = symptom { Some(Expect::Violates(*property)) } else { None }
+            if let Safety(property) = symptom { Some(Claim::Violates(*property)) } else { None }
         });
         let verdict = runner.run_expecting(bug, *seed, expectations);
         let violated_properties: Vec<_> = verdict.violations().map(|violation| violation.property).collect();

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use whitewater_check::markers::{Marker, Markers};
 use whitewater_check::property::Property;
-use whitewater_scenario::plan::{Expect, Plan, SystemConfig};
+use whitewater_scenario::plan::{Claim, Plan, SystemConfig};
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::{RecordKind, TraceRetention};
@@ -64,7 +64,7 @@ fn built_in_raft_keeps_up_with_its_clients_on_slow_disks() {
     for path in ["disk/torn-writes.json", "power/storm.json"] {
         let scenario = load_scenario(path);
         for seed in 1..=50 {
-            let plan = Plan { expect: vec![Expect::CommittedAtLeast(500)], ..scenario.plan(seed) };
+            let plan = Plan { expect: vec![Claim::CommittedAtLeast(500)], ..scenario.plan(seed) };
             let verdict = run_plan(plan, &Settings::default());
             assert_eq!(verdict.outcome(), Outcome::Held, "{path}, seed {seed}: {:?}", verdict.expected);
         }

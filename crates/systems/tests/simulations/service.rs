@@ -3,7 +3,6 @@
 use crate::all_options::lacks_in_service;
 use crate::runs::{load_scenario, run_plan};
 use whitewater_check::property::Property;
-use whitewater_scenario::internal::PlanSettings;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;

@@ -6,7 +6,7 @@ use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::types::{Entry, Index, NodeId};
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::plan::{
-    Action, AdminRequest, Chaos, ChaosTrigger, FaultChoice, Plan, SystemConfig, Target,
+    Action, AdminRequest, Chaos, ChaosTrigger, FaultChoice, NodeNames, Plan, SystemConfig, Target,
 };
 use whitewater_sim::admin_requests::{AdminEvent, AdminOutcomes};
 use whitewater_sim::contract_types::Transferred;
@@ -181,8 +181,12 @@ fn leadership_transfer_waits_until_a_node_matches_its_target_role() {
 }
 
 fn random_transfers_plan() -> Plan {
-    let transfer_choice =
-        FaultChoice { weight: 1, act: transfer_action(Target::Random, Target::Random), lasts: None };
+    let transfer_choice = FaultChoice {
+        weight: 1,
+        act: transfer_action(Target::Random, Target::Random),
+        lasts: None,
+        names: NodeNames::default(),
+    };
     let trigger = ChaosTrigger::Every(Distribution::constant(30 * MS));
     Plan { chaos: vec![Chaos { pace: trigger, pick: vec![transfer_choice] }], ..plan_with_actions(&[]) }
 }

@@ -127,11 +127,8 @@ fn ordered_links_plan(actions: Vec<(u64, Action, u64)>, seed: u64) -> Plan {
         reorder: fault_probability,
     };
     let to_timeline_entry = |(start_ms, action, duration_ms): (u64, Action, u64)| TimelineEntry {
-        due: Trigger::At(start_ms * MS),
-        act: action,
         lasts: Some(duration_ms * MS),
-        standing: false,
-        note: None,
+        ..TimelineEntry::new(Trigger::At(start_ms * MS), action)
     };
     Plan {
         seed,

@@ -8,7 +8,7 @@ use crate::{
 use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, NodeId};
 use whitewater_scenario::distribution::Distribution;
-use whitewater_scenario::plan::{Action, Direction, Expect, LinkPlan, Plan, Target};
+use whitewater_scenario::plan::{Action, Claim, Direction, LinkPlan, Plan, Target};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::contract_types::Timer;
 use whitewater_sim::effects::Effects;
@@ -535,9 +535,9 @@ fn liveness_failure_is_reported_at_the_time_when_faults_ended() {
         "{stall_violation:?}"
     );
     assert_eq!(verdict.outcome(), Outcome::Unmet);
-    let run_expecting_stall = run_expecting(vec![Expect::Violates(Property::Progress)]);
+    let run_expecting_stall = run_expecting(vec![Claim::Violates(Property::Progress)]);
     assert_eq!(run_expecting_stall.outcome(), Outcome::Held, "{:?}", run_expecting_stall.expected);
-    let run_expecting_other_violation = run_expecting(vec![Expect::Violates(Property::LogMatching)]);
+    let run_expecting_other_violation = run_expecting(vec![Claim::Violates(Property::LogMatching)]);
     assert_eq!(
         (run_expecting_other_violation.outcome(), &run_expecting_other_violation.expected[0].measured[..]),
         (Outcome::Unmet, "progress")
@@ -550,7 +550,7 @@ fn liveness_failure_is_reported_at_the_time_when_faults_ended() {
 fn run_that_breaks_an_invariant_passes_only_if_the_expected_violation_occurs() {
     let outcome_when_expecting = |property, checks_recovery| {
         let plan = Plan {
-            expect: vec![Expect::Violates(property)],
+            expect: vec![Claim::Violates(property)],
             settles: checks_recovery,
             ..script_plan(sync_then_send, &[])
         };

@@ -41,8 +41,8 @@ use whitewater_check::types::{Entry, Index, NodeId, Term};
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::Chance;
 use whitewater_scenario::plan::{
-    Action, ClientPlan, ClockPlan, CrashMode, DiskPlan, Expect, LinkPlan, NetworkPlan, Plan, SystemConfig,
-    Target, TimelineEntry, Timing, Trigger,
+    Action, Claim, ClientPlan, ClientRetries, ClockPlan, CrashMode, DEFAULT_OUTAGE_THRESHOLD, DiskPlan,
+    Geography, LinkPlan, NetworkPlan, Plan, SystemConfig, Target, TimelineEntry, Timing, Trigger,
 };
 use whitewater_sim::contract_types::{HardState, Snapshot};
 use whitewater_sim::effects::Effects;
@@ -203,11 +203,8 @@ fn script_plan(script: NodeScript, actions: &[(u64, Action, Option<u64>)]) -> Pl
     scripts.push(script);
     drop(scripts);
     let to_timeline_entry = |(time_ms, action, duration_ms): &(u64, Action, Option<u64>)| TimelineEntry {
-        due: Trigger::At(time_ms * MS),
-        act: action.clone(),
         lasts: duration_ms.map(|duration_ms| duration_ms * MS),
-        standing: false,
-        note: None,
+        ..TimelineEntry::new(Trigger::At(time_ms * MS), action.clone())
     };
     Plan {
         name: "contract".into(),
@@ -227,7 +224,17 @@ fn script_plan(script: NodeScript, actions: &[(u64, Action, Option<u64>)]) -> Pl
             links: Vec::new(),
             asymmetry: Chance::NEVER,
         },
-        disk: DiskPlan { sync: Distribution::constant(5 * MS), crash_leaves: CrashMode::Some },
+        disk: DiskPlan {
+            sync: Distribution::constant(5 * MS),
+            crash_leaves: CrashMode::Some,
+            partial_writes: false,
+        },
+        client_retries: ClientRetries::default(),
+        geography: Geography::default(),
+        capacity: None,
+        compose_faults: true,
+        allow_stale_reads: false,
+        outage_threshold: DEFAULT_OUTAGE_THRESHOLD,
         clock: ClockPlan::default(),
         stored: Vec::new(),
         clients: vec![ClientPlan { reads: Chance::ALWAYS, ..ClientPlan::writers(1, 100 * MS) }],
@@ -475,7 +482,7 @@ fn plan_is_rejected_if_configuring_the_system_panics() {
 
 #[test]
 fn run_passes_if_the_scenario_expects_the_node_panic() {
-    let plan = Plan { expect: vec![Expect::Violates(Property::Panicked)], ..script_plan(panics_on_n2, &[]) };
+    let plan = Plan { expect: vec![Claim::Violates(Property::Panicked)], ..script_plan(panics_on_n2, &[]) };
     let verdict = Simulation::<ScriptedSystem>::new().run(plan, &Settings::default()).unwrap();
     assert_eq!(verdict.outcome(), Outcome::Held, "{:?}", verdict.expected);
 }

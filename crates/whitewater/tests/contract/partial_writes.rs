@@ -3,7 +3,6 @@
 use crate::{NODE_1, ScriptedNode, ScriptedSystem, node_records, script_plan};
 use std::collections::BTreeSet;
 use whitewater_check::types::Entry;
-use whitewater_scenario::internal::PlanSettings;
 use whitewater_scenario::plan::{Action, CrashMode};
 use whitewater_sim::contract_types::HardState;
 use whitewater_sim::decoded::TraceEvent;
@@ -39,7 +38,7 @@ fn crash_during_sync(crash_mode: CrashMode, has_partial_writes: bool, checks: bo
     let actions = [(1, Action::Timeout(NODE_1), None), (3, Action::Crash(NODE_1), Some(5))];
     let mut plan = script_plan(writes_batches, &actions);
     (plan.disk.crash_leaves, plan.settles, plan.run_for) = (crash_mode, false, 20 * crate::MS);
-    PlanSettings::update(&mut plan, |settings| settings.has_partial_writes = has_partial_writes);
+    plan.disk.partial_writes = has_partial_writes;
     let mut simulation = Simulation::<ScriptedSystem>::new();
     let settings = Settings { keep: TraceRetention::All, checks, ..Settings::default() };
     let run_seed = |seed| {

@@ -2,8 +2,8 @@
 
 use crate::{MS, ScriptedSystem, does_nothing, leads_after_sync, run_script, script_plan, trace_times_ms};
 use whitewater_check::types::NodeId;
-use whitewater_scenario::plan::{Action, Expect, Plan, Target, TimelineEntry, Trigger};
-use whitewater_scenario::predicate::Predicate;
+use whitewater_scenario::plan::{Action, Awaited, Claim, Plan, Quantifier, Target, TimelineEntry, Trigger};
+use whitewater_scenario::predicate::Condition;
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::{RecordKind, TraceRetention};
 use whitewater_sim::verdict::ExpectationResult;
@@ -32,11 +32,11 @@ fn fault_still_pending_when_the_recovery_phase_starts_is_not_injected() {
 #[test]
 fn verdict_explains_why_a_timeline_action_never_ran() {
     let conditional_action = |predicate: &str, delay, note: Option<&str>| TimelineEntry {
-        due: Trigger::When(Predicate::parse(predicate, &[]).expect("it is one"), delay),
-        act: Action::Ring,
-        lasts: None,
-        standing: false,
         note: note.map(str::to_owned),
+        ..TimelineEntry::new(
+            Trigger::When(Condition::parse(predicate, &[]).expect("it is one").into(), delay),
+            Action::Ring,
+        )
     };
     let timeline = vec![
         conditional_action("term == 1", 0, None),
@@ -62,15 +62,13 @@ fn verdict_explains_why_a_timeline_action_never_ran() {
 
 #[test]
 fn independently_triggered_action_does_not_wait_for_the_previous_action() {
-    let timeline_entry =
-        |make_trigger: fn(Predicate, u64) -> Trigger, predicate: &str, action| TimelineEntry {
-            due: make_trigger(Predicate::parse(predicate, &[]).expect("it is one"), 0),
-            act: action,
-            lasts: None,
-            standing: false,
-            note: None,
-        };
-    let crash_times = |make_trigger: fn(Predicate, u64) -> Trigger| {
+    let timeline_entry = |make_trigger: fn(Awaited, u64) -> Trigger, predicate: &str, action| {
+        TimelineEntry::new(
+            make_trigger(Condition::parse(predicate, &[]).expect("it is one").into(), 0),
+            action,
+        )
+    };
+    let crash_times = |make_trigger: fn(Awaited, u64) -> Trigger| {
         let crash_action = |node| Action::Crash(Target::node(NodeId(node)));
         let timeline = vec![
             timeline_entry(Trigger::When, "leader elected", Action::Ring),
@@ -102,7 +100,7 @@ fn timeline_action_without_a_matching_node_is_reported_as_never_run() {
 
 #[test]
 fn every_failed_expectation_is_described_in_a_sentence() {
-    let parse_predicate = |text| Predicate::parse(text, &[]).expect("the predicate is valid");
+    let parse_predicate = |text| Condition::parse(text, &[]).expect("the predicate is valid");
     let expectation_sentences = |expectations, checks_recovery| {
         let mut plan = script_plan(does_nothing, &[]);
         (plan.expect, plan.settles) = (expectations, checks_recovery);
@@ -111,22 +109,22 @@ fn every_failed_expectation_is_described_in_a_sentence() {
         verdict.expected.iter().map(ExpectationResult::sentence).collect::<Vec<_>>()
     };
     for (expectation, expected_sentence) in [
-        (Expect::LeaderWithin(1000 * MS), "no leader was elected within 1.000s"),
-        (Expect::CommittedAtLeast(2), "too few client commands committed: 0, expected at least 2"),
+        (Claim::LeaderWithin(1000 * MS), "no leader was elected within 1.000s"),
+        (Claim::CommittedAtLeast(2), "too few client commands committed: 0, expected at least 2"),
         (
-            Expect::Finally(parse_predicate("term > 5")),
+            Claim::Condition(Quantifier::Finally, parse_predicate("term > 5")),
             "expected `term > 5` at the end of the run, but it was false",
         ),
         (
-            Expect::Sometimes(parse_predicate("term > 5")),
+            Claim::Condition(Quantifier::Sometimes, parse_predicate("term > 5")),
             "expected `term > 5` at some point, but it was never true",
         ),
         (
-            Expect::Never(parse_predicate("term < 5")),
+            Claim::Condition(Quantifier::Never, parse_predicate("term < 5")),
             "expected `term < 5` never to be true, but it was at 0.0ms",
         ),
         (
-            Expect::Violates("audit".parse().unwrap()),
+            Claim::Violates("audit".parse().unwrap()),
             "expected a violation of audit, but no property was violated",
         ),
     ] {

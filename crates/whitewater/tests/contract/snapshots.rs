@@ -13,7 +13,7 @@ use whitewater_check::markers::Marker;
 use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, Index, NodeId};
 use whitewater_scenario::plan::{Action, Plan, Target};
-use whitewater_scenario::predicate::Predicate;
+use whitewater_scenario::predicate::Condition;
 use whitewater_sim::contract_types::{HardState, Snapshot, StateName};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::Event;
@@ -338,7 +338,7 @@ fn entries_covered_by_a_snapshot_stay_visible_to_observers() {
     let observations =
         collect_from_each_state(script_plan(sends_a_snapshot, &[]), &full_trace_settings(), |cluster| {
             let (n1, n2) = (NodeId(0), NodeId(1));
-            let logs_equal = cluster.holds(&Predicate::parse("logs equal", &[]).expect("it is a predicate"));
+            let logs_equal = cluster.holds(&Condition::parse("logs equal", &[]).expect("it is a predicate"));
             let first_entries = [n1, n2].map(|node| (cluster.entry(node, 1), cluster.stored_entry(node, 1)));
             let second_entries = [n1, n2].map(|node| (cluster.entry(node, 2), cluster.stored_entry(node, 2)));
             assert_eq!(
@@ -466,7 +466,7 @@ fn logs_count_as_equal_if_the_only_live_node_has_a_huge_snapshot_index() {
             script_plan(uses_invalid_snapshot, &actions.map(|(time_ms, action)| (time_ms, action, None)));
         plan.system.options.insert("case".to_owned(), script_case);
         let condition_per_step = collect_from_each_state(plan, &settings_without_checks(), |cluster| {
-            let logs_equal = cluster.holds(&Predicate::parse("logs equal", &[]).expect("it is a predicate"));
+            let logs_equal = cluster.holds(&Condition::parse("logs equal", &[]).expect("it is a predicate"));
             logs_equal && cluster.covered(NodeId(0)) > 5 && !cluster.server(NodeId(1)).up
         });
         assert!(condition_per_step.contains(&true), "one log is equal to itself");

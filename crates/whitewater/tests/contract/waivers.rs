@@ -2,7 +2,7 @@
 
 use crate::{ScriptedNode, ScriptedSystem, script_plan};
 use whitewater_check::property::Property;
-use whitewater_scenario::plan::{Expect, SystemConfig};
+use whitewater_scenario::plan::{Claim, SystemConfig};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Event, StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
@@ -43,7 +43,7 @@ impl<const WAIVES_SAFETY: bool> System for WaivingSystem<WAIVES_SAFETY> {
     }
 }
 
-fn run_unreplicated_commit<S: System>(expectations: &[Expect]) -> Result<Verdict, Unsupported> {
+fn run_unreplicated_commit<S: System>(expectations: &[Claim]) -> Result<Verdict, Unsupported> {
     let mut plan = script_plan(commits_without_quorum, &[]);
     plan.expect = expectations.to_vec();
     Simulation::<S>::new().run(plan, &Settings::default())
@@ -75,7 +75,7 @@ fn waiving_an_invariant_only_suppresses_its_violations() {
 
 #[test]
 fn scenario_fails_if_it_expects_a_violation_of_a_waived_invariant() {
-    let expectations = [Expect::Violates(Property::CommitDurability)];
+    let expectations = [Claim::Violates(Property::CommitDurability)];
     let expectation_result =
         |verdict: Verdict| (verdict.expected[0].held, verdict.expected[0].measured.clone());
     assert_eq!(

@@ -15,7 +15,6 @@ use crate::why::window::{has_start, is_at_edge};
 use std::ops::Range;
 use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::internal::{MeasureName, RunMeasure};
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::Quantifier;
 use whitewater_sim::decoded::{LinkState, TraceEvent};
@@ -183,28 +182,35 @@ impl Explainer<'_> {
     }
 
     /// Shows the longest sample of a measure, as the simulator took it. Returns false if there is none.
-    fn show_longest(&mut self, measure: MeasureName) -> bool {
+    fn show_longest(&mut self, measure: Measure) -> bool {
         let recording = self.recording;
         let Some(period) = recording.periods.longest.get(&measure) else { return false };
         let length = format_millis(period.end - period.start);
         self.show_period(period, || match measure {
-            MeasureName::Basic(Measure::Unavailability | Measure::Throughput) => {
+            Measure::Unavailability | Measure::Throughput => {
                 format!(
                     "from here on, a client waits and no write is acknowledged for {length}: {}",
                     describe_outage(recording, period)
                 )
             }
-            MeasureName::Basic(Measure::CommitLatency) => format!(
+            Measure::CommitLatency => format!(
                 "a client sends the slowest request, and waits {length}: {}",
                 describe_outage(recording, period)
             ),
-            MeasureName::Basic(Measure::ElectionTime | Measure::FailoverTime | Measure::ReplacementTime) => {
+            Measure::ElectionTime | Measure::FailoverTime | Measure::ReplacementTime => {
                 format!("the longest wait for a new leader begins here, and takes {length}")
             }
-            MeasureName::PerRun(RunMeasure::FailedTransfers) => {
-                "the first transfer that fails begins here".to_owned()
-            }
-            MeasureName::TransferTime | MeasureName::PerRun(_) | MeasureName::Capacity(_) => {
+            Measure::FailedTransfers => "the first transfer that fails begins here".to_owned(),
+            Measure::Downtime
+            | Measure::LongestOutage
+            | Measure::LeaderChanges
+            | Measure::Terms
+            | Measure::UnansweredRequests
+            | Measure::MessagesPerRequest
+            | Measure::TransferTime
+            | Measure::CatchUpTime
+            | Measure::LinkBytes
+            | Measure::LinkQueue => {
                 format!("the longest {} begins here, and is {length}", measure.name().replace('_', " "))
             }
         })

@@ -6,15 +6,11 @@ use crate::why::format::{join_list, message_name};
 use crate::why::message_fields::ReportedFields;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use whitewater_scenario::internal::{CapacityMeasure, MeasureName, RunMeasure};
+use whitewater_scenario::measure::Measure;
 use whitewater_sim::trace::{Record, RecordKind};
 
-pub(super) fn is_about_traffic(measure: MeasureName) -> bool {
-    matches!(
-        measure,
-        MeasureName::PerRun(RunMeasure::MessagesPerRequest)
-            | MeasureName::Capacity(CapacityMeasure::LinkBytes | CapacityMeasure::LinkQueue)
-    )
+pub(super) fn is_about_traffic(measure: Measure) -> bool {
+    matches!(measure, Measure::MessagesPerRequest | Measure::LinkBytes | Measure::LinkQueue)
 }
 
 /// Counts the messages of each kind, most frequent first. The entries show a leader that repeats them.

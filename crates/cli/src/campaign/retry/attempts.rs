@@ -77,7 +77,7 @@ impl SavedFailure {
     pub(super) fn tests_expectations(&self) -> bool {
         self.failure
             .as_ref()
-            .map_or(self.recorded_plan.has_expectations(), RecordedFailure::is_unmet_expectation)
+            .map_or(!self.recorded_plan.expect.is_empty(), RecordedFailure::is_unmet_expectation)
     }
 
     /// Returns true if the saved run was not shrunk, so it is the run that first found the failure.

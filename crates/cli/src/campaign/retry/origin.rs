@@ -2,11 +2,8 @@
 
 use whitewater_campaign::fuzz::Job;
 use whitewater_check::property::Property;
-use whitewater_scenario::internal::{
-    Claim, ClientRetries, PlanSettings, capacity_of, claims_of, client_settings_of, composes_faults,
-    has_partial_writes, preset_of, retain_claims, source_digest, with_source,
-};
-use whitewater_scenario::plan::Plan;
+use whitewater_scenario::internal::{preset_of, source_digest, with_source};
+use whitewater_scenario::plan::{Claim, ClientRetries, Plan};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::internal::{EarlyEnd, ExpectationKind, claim_key, read_unmet_fact};
@@ -56,7 +53,7 @@ pub(super) fn plan_for_retry(capsule: &Scenario, scenario_job: &Job) -> Plan {
     if let Some(failure) =
         capsule.recorded_failure().filter(|failure| plan.free && failure.is_unmet_expectation())
     {
-        retain_claims(&mut plan, |claim| {
+        plan.expect.retain(|claim| {
             !needs_many_seeds(claim) || missed_expectations(failure).any(|key| key == claim_key(claim))
         });
     }
@@ -75,7 +72,7 @@ pub(super) fn judge_as_scenario(plan: &mut Plan, capsule: &Scenario, scenario_jo
     if failure.is_unmet_expectation() {
         // With a fixed seed, a known failure would accept a max or a min that fails the scenario. But only a fixed seed
         // can miss a percentile or a `sometimes` by itself.
-        plan.free = current.free && !claims_of(plan).any(|claim| needs_many_seeds(&claim));
+        plan.free = current.free && !plan.expect.iter().any(needs_many_seeds);
     } else if failure.stall().is_some() && !is_built_in(&scenario_job.scenario) {
         plan.settle_within = current.settle_within;
     } else {
@@ -100,7 +97,7 @@ pub(super) fn is_scenario_edited(capsule: &Scenario, scenario_job: &Job) -> bool
     }
     let recorded = default_plan(capsule);
     let mut current = plan_for_original_seed(capsule, scenario_job);
-    let keys = Vec::from_iter(claims_of(&current).map(|claim| claim_key(&claim)));
+    let keys = Vec::from_iter(current.expect.iter().map(|claim| claim_key(claim)));
     // The releases that saved no digest had other defaults.
     if digest.is_none() {
         // Their built-in scenarios differ too, and the user has no file to edit.
@@ -108,14 +105,12 @@ pub(super) fn is_scenario_edited(capsule: &Scenario, scenario_job: &Job) -> bool
             return false;
         }
         restore_old_defaults(&mut current, &recorded);
-        let retries = client_settings_of(&recorded).retries;
+        let retries = recorded.client_retries;
         let has_preset = preset_of(&scenario_job.scenario).is_some();
-        PlanSettings::update(&mut current, |settings| {
-            settings.has_partial_writes &= has_partial_writes(&recorded);
-            if has_preset || retries == ClientRetries::OnTimeout {
-                settings.clients.retries = retries;
-            }
-        });
+        current.disk.partial_writes &= recorded.disk.partial_writes;
+        if has_preset || retries == ClientRetries::OnTimeout {
+            current.client_retries = retries;
+        }
         if has_preset {
             current.system.clone_from(&recorded.system);
         }
@@ -135,24 +130,16 @@ fn is_built_in(scenario: &Scenario) -> bool {
 
 /// Gives `plan` the defaults of earlier releases, where its capsule has them.
 pub(super) fn restore_old_defaults(plan: &mut Plan, capsule_plan: &Plan) {
-    PlanSettings::update(plan, |settings| {
-        settings.composes_faults &= composes_faults(capsule_plan);
-        if let Some((capacity, recorded)) = settings.capacity.as_mut().zip(capacity_of(capsule_plan)) {
-            capacity.overtaking &= recorded.overtaking;
-        }
-    });
+    plan.compose_faults &= capsule_plan.compose_faults;
+    if let Some((capacity, recorded)) = plan.capacity.as_mut().zip(capsule_plan.capacity.as_ref()) {
+        capacity.overtaking &= recorded.overtaking;
+    }
 }
 
 /// Returns true if the plans differ at most in what they expect and measure.
 fn is_same_run(a: &Plan, b: &Plan) -> bool {
     let run_text = |plan: &Plan| {
-        let mut plan = Plan { free: false, measures: Vec::new(), ..plan.clone().without_expectations() };
-        PlanSettings::update(&mut plan, |settings| {
-            settings.clients.measures.clear();
-            if let Some(capacity) = &mut settings.capacity {
-                capacity.measures.clear();
-            }
-        });
+        let plan = Plan { free: false, measures: Vec::new(), ..plan.clone().without_expectations() };
         Scenario::format_plan(&plan, None, "")
     };
     run_text(a) == run_text(b)

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use whitewater_check::markers::all_markers;
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_report::list::{Item, document, json_lines, table};
-use whitewater_scenario::internal::MeasureName;
+use whitewater_scenario::measure::Measure;
 use whitewater_systems::SystemEntry;
 use whitewater_systems::bugs::{Bug, planted_in, required_option};
 
@@ -47,7 +47,7 @@ pub(crate) fn list(
         }
         Some(ListTopic::Bugs) => ("bugs", planted_in(systems).iter().map(bug_item).collect()),
         Some(ListTopic::Markers) => ("markers", all_markers().map(coverage_counter_item).collect()),
-        Some(ListTopic::Measures) => ("measures", MeasureName::all().map(metric_item).collect()),
+        Some(ListTopic::Measures) => ("measures", Measure::ALL.into_iter().map(metric_item).collect()),
     };
     if args.topic == Some(ListTopic::Bugs) && items.is_empty() && !global_args.quiet {
         eprint("note: these systems have no planted bugs; see `list systems`");
@@ -161,6 +161,6 @@ fn coverage_counter_item((name, about): (&str, &str)) -> Item {
     Item { name: name.to_owned(), about: about.to_owned(), ..Item::default() }
 }
 
-fn metric_item(measure: MeasureName) -> Item {
+fn metric_item(measure: Measure) -> Item {
     Item { name: measure.name().to_owned(), about: measure.description().to_owned(), ..Item::default() }
 }

@@ -14,9 +14,10 @@ use rustyline::{CompletionType, Config, Editor};
 use std::io::{self, BufRead, IsTerminal};
 use std::path::Path;
 use std::slice;
+use whitewater_campaign::debug::breakpoints::Breakpoint;
 use whitewater_campaign::debug::command::{Command, GotoTarget};
-use whitewater_campaign::debug::{Debugger, Input, Response};
-use whitewater_report::debugger::{command_error, format_response, prompt, response, syntax_error};
+use whitewater_campaign::debug::{Debugger, Response};
+use whitewater_report::debugger::{command_error, format_response, prompt, syntax_error};
 use whitewater_report::styled::{Style, StyledText};
 use whitewater_scenario::predicate::SyntaxError;
 
@@ -29,9 +30,9 @@ const PASSING_RUN_HINT: &str = "  Type `s` to step, `g STEP` to jump, `p` to see
 /// The debugger commands from the command line. They are parsed before anything runs.
 pub(crate) struct DebuggerScript {
     /// The debugger commands, derived from `--break` and `--to`, that move to the starting step.
-    seek_commands: Vec<Input>,
+    seek_commands: Vec<Command>,
     /// The debugger commands of `--exec`, each with its source text. They run after `seek_commands`.
-    exec_commands: Vec<(String, Input)>,
+    exec_commands: Vec<(String, Command)>,
     /// Whether to read more commands from standard input.
     interactive: bool,
 }
@@ -50,16 +51,17 @@ impl DebuggerScript {
     pub(crate) fn parse(args: &ReplayArgs, node_count: u8) -> Result<Self, CliError> {
         let mut seek_commands = Vec::new();
         if let Some(text) = &args.break_at {
-            let breakpoint =
-                Input::breakpoint(text, node_count).map_err(|error| usage_error("--break", text, &error))?;
+            let breakpoint = Breakpoint::parse(text, node_count)
+                .map(Command::Break)
+                .map_err(|error| usage_error("--break", text, &error))?;
             seek_commands.extend([breakpoint, Command::Go(GotoTarget::Hit(1)).into()]);
         }
-        seek_commands.extend(args.to.map(|step| Input::from(Command::Go(GotoTarget::Step(step)))));
+        seek_commands.extend(args.to.map(|step| Command::Go(GotoTarget::Step(step))));
         let exec_commands = args.exec.as_deref().unwrap_or("").split(';');
         let exec_commands = exec_commands.filter_map(|text| {
             let text = text.trim();
             let parse_result =
-                Input::parse(text, node_count).map_err(|error| usage_error("--exec", text, &error));
+                Command::parse(text, node_count).map_err(|error| usage_error("--exec", text, &error));
             parse_result
                 .transpose()
                 .map(|parse_result| parse_result.map(|command| (text.to_owned(), command)))
@@ -84,7 +86,7 @@ pub(crate) struct DebuggerSession<'a> {
     /// this file.
     input_path: &'a Path,
     /// The command that an empty line repeats.
-    last_command: Option<Input>,
+    last_command: Option<Command>,
 }
 
 impl<'a> DebuggerSession<'a> {
@@ -96,7 +98,7 @@ impl<'a> DebuggerSession<'a> {
     /// Executes the commands of the script, then those from standard input.
     pub(crate) fn run(mut self, script: &DebuggerScript) {
         for command in &script.seek_commands {
-            if let reply @ Response::Cannot(_) = self.debugger.execute(command) {
+            if let reply @ Response::Cannot(_) = self.debugger.dispatch(command) {
                 self.output.write_styled(&format_response(&self.debugger, &reply));
             }
         }
@@ -121,7 +123,7 @@ impl<'a> DebuggerSession<'a> {
     fn print_position(&mut self, interactive: bool) {
         let trace_line_count = if interactive { 0 } else { usize::MAX };
         for command in [Command::Trace(trace_line_count), Command::Where, Command::Print(None)] {
-            self.execute(&command.into());
+            self.execute(&command);
         }
     }
 
@@ -170,7 +172,7 @@ impl<'a> DebuggerSession<'a> {
 
     /// Parses and executes a line. Returns true if it ends the session.
     fn execute_line(&mut self, line: &str) -> bool {
-        match Input::parse(line, self.debugger.plan().nodes) {
+        match Command::parse(line, self.debugger.plan().nodes) {
             Ok(Some(command)) => {
                 self.last_command = Some(command.clone());
                 self.execute(&command)
@@ -184,15 +186,15 @@ impl<'a> DebuggerSession<'a> {
     }
 
     /// Executes a command and prints the response. Returns true if it ends the session.
-    fn execute(&mut self, command: &Input) -> bool {
-        let reply = self.debugger.execute(command);
+    fn execute(&mut self, command: &Command) -> bool {
+        let reply = self.debugger.dispatch(command);
         let save_error = if let Response::Save(file, text) = &reply {
             self.save_scenario(Path::new(file), text).err()
         } else {
             None
         };
         let output = save_error
-            .map_or_else(|| response(&self.debugger, command, &reply), |reason| command_error(&reason));
+            .map_or_else(|| format_response(&self.debugger, &reply), |reason| command_error(&reason));
         self.output.write_styled(&output);
         reply == Response::Quit
     }

@@ -205,8 +205,9 @@ pub(super) fn measure_pace(
         named: 0,
     };
     let results = rerun(&build_jobs(&rows, &test_args.folder.report_dir), options, stop_flag);
-    let failover =
-        results.first().and_then(|result| result.summary.measures.get(&Measure::FailoverTime)?.quantile(50));
+    let failover = results
+        .first()
+        .and_then(|result| result.summary.measures.histograms.get(&Measure::FailoverTime)?.quantile(50));
     let stretch = failover.map_or(clock_scale, |failover| failover.div_ceil(EXPECTED_FAILOVER));
     Ok(pace_of(stretch.min(MAX_STRETCH_PER_CLOCK_SCALE * clock_scale)))
 }

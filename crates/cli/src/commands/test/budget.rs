@@ -8,8 +8,7 @@ use crate::project::{Project, TestProfile};
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_components::internal::{ComponentKind, Target, kinds};
-use whitewater_scenario::internal::{Claim, ScenarioExt, client_settings_of};
-use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Expect};
+use whitewater_scenario::plan::{Claim, EXTERNAL_SYSTEM};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_systems::program;
 
@@ -145,8 +144,7 @@ impl TestBudget {
     /// Returns a range of `runs` seeds, extended if necessary to the minimum that the scenario needs.
     pub(super) fn seed_range(&self, scenario: &Scenario, runs: u64) -> SeedRange {
         let plan = scenario.plan(1);
-        let has_metric_bounds = !client_settings_of(&plan).bounds.is_empty()
-            || plan.expect.iter().any(|expectation| matches!(expectation, Expect::Measured { .. }));
+        let has_metric_bounds = plan.bounds().any(|bound| !bound.measure.needs_capacity());
         self.seeds_for(runs.max(if has_metric_bounds { MIN_SEEDS_FOR_STATISTICS } else { 1 }))
     }
 
@@ -170,7 +168,7 @@ impl TestBudget {
         let steps_per_run = run_seconds * u64::from(plan.nodes) * STEPS_PER_NODE_SECOND;
         let share = self.runs_within_budget_share(steps_per_run, 1, PROJECT_BUDGET_DIVISOR * scenario_count);
         // Whatever the budget, the runs must decide each expectation and each fault.
-        let spans_seeds = scenario.claims(&plan).iter().any(Claim::spans_seeds);
+        let spans_seeds = plan.expect.iter().any(Claim::spans_seeds);
         share.max(scenario.min_runs()).max(if spans_seeds { MIN_SEEDS_FOR_STATISTICS } else { 1 })
     }
 }

@@ -7,7 +7,7 @@ use crate::exit_codes::passing_verdict;
 use serde_json::Value;
 use std::path::Path;
 use std::process::Output;
-use whitewater_scenario::measure::{Histogram, Measure};
+use whitewater_scenario::measure::{Histogram, Measure, Measurements};
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::verdict::{RecoveryOutcome, Verdict};
 use whitewater_systems::SYSTEMS;
@@ -123,7 +123,7 @@ fn verdict_with(
     Verdict {
         commits,
         settling: recovery_outcome,
-        measures: vec![(Measure::Throughput, throughput)],
+        measures: Measurements { histograms: [(Measure::Throughput, throughput)].into(), details: None },
         ..passing_verdict(plan)
     }
 }

@@ -176,7 +176,7 @@ fn action_name(action: &Value) -> Option<&str> {
 mod tests {
     use super::*;
     use whitewater_check::property::Property;
-    use whitewater_scenario::internal::MeasureName;
+    use whitewater_scenario::measure::Measure;
 
     #[test]
     fn fault_kinds_list_scripted_faults_and_enabled_random_faults() {
@@ -191,11 +191,11 @@ mod tests {
     #[test]
     fn every_property_coverage_marker_and_metric_has_a_description() {
         let properties = Property::ALL.into_iter().map(|property| (property.name(), property.description()));
-        let measures = MeasureName::all().map(|measure| (measure.name(), measure.description()));
+        let measures = Measure::ALL.into_iter().map(|measure| (measure.name(), measure.description()));
         let descriptions = BTreeMap::from_iter(properties.chain(all_markers()).chain(measures));
         assert_eq!(
             descriptions.len(),
-            Property::ALL.len() + all_markers().count() + MeasureName::all().count(),
+            Property::ALL.len() + all_markers().count() + Measure::ALL.into_iter().count(),
             "a name means two things"
         );
         assert!(descriptions.values().all(|description| description.len() > 10), "{descriptions:?}");

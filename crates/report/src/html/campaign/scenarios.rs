@@ -12,8 +12,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use whitewater_campaign::summary::Summary;
 use whitewater_components::internal::ScenarioResults;
-use whitewater_scenario::internal::{Measurements, Statistic};
-use whitewater_scenario::measure::Histogram;
+use whitewater_scenario::measure::{Histogram, Statistic};
 
 /// The cells of the table of scenarios: name, seeds, runs and failed runs. A cluster also has means per run.
 pub(super) fn scenario_rows(report: &TestReport) -> Vec<Value> {
@@ -70,7 +69,7 @@ fn figures(summary: &Summary, has_baseline: bool) -> Vec<Figure> {
     }));
     // The terminal prints the medians over seeds only if it compares them with a baseline.
     let seed_values = if has_baseline { values_with_seeds(summary) } else { BTreeMap::new() };
-    for (measure, histogram) in Measurements::new(&summary.measures).histograms {
+    for (&measure, histogram) in &summary.measures.histograms {
         let format = |value| format_short(measure, value);
         let statistics = Vec::from_iter(Statistic::per_seed(measure));
         let medians = Vec::from_iter(statistics.iter().filter_map(|statistic| {

@@ -15,7 +15,7 @@ use crate::text::styled::StyledText;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use whitewater_campaign::shard::Shard;
-use whitewater_scenario::internal::{MeasureName, Statistic};
+use whitewater_scenario::measure::{Measure, Statistic};
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 
 /// The JSON field `result.baseline`.
@@ -87,7 +87,7 @@ impl TestReport {
     }
 
     fn gap_item(&self, scenario: &str, gap: &Gap) -> Item {
-        let request = request_for(scenario, gap.measure().map(MeasureName::name));
+        let request = request_for(scenario, gap.measure().map(Measure::name));
         let reason = describe_gap(gap);
         let has_settings =
             self.record.subjects.first().is_some_and(|subject| !subject.asked.settings.is_empty());

@@ -30,7 +30,7 @@ use whitewater_campaign::internal::{
 };
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ExpectationCounts, ScenarioStatus, Summary};
-use whitewater_scenario::internal::{allows_stale_reads, refusal_by_product};
+use whitewater_scenario::internal::refusal_by_product;
 use whitewater_sim::internal::{DESIGN_REASONS, ExpectationKind};
 
 /// The overall conclusion of a test command, serialized as the JSON field `result`.
@@ -336,7 +336,7 @@ impl TestReport {
         }));
         // The whole suite has other scenarios for reads.
         if self.suite.as_ref().is_none_or(|suite| suite.is_filtered())
-            && allows_stale_reads(&subject.scenario.plan(subject.seeds.first()))
+            && subject.scenario.plan(subject.seeds.first()).allow_stale_reads
         {
             notes.push(format!("in {}, {STALE_READS_NOTE}", subject.name));
         }

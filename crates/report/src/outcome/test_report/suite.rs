@@ -242,7 +242,8 @@ impl TestReport {
             self.executed_scenarios().find(|(subject, _)| subject.file == READ_ONLY_SCENARIO)?;
         // The read-only scenario performs a single write, which alone rounds down to a throughput of 0.
         // A higher throughput therefore means that reads completed.
-        let max_throughput = summary.measures.get(&Measure::Throughput).and_then(Histogram::max).unwrap_or(0);
+        let max_throughput =
+            summary.measures.histograms.get(&Measure::Throughput).and_then(Histogram::max).unwrap_or(0);
         let command = subject.reproduce_command(subject.seeds.first());
         (max_throughput == 0).then(|| format!("reads do not complete, even without faults: {command}"))
     }

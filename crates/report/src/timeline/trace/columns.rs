@@ -478,11 +478,8 @@ mod tests {
     fn sample_timeline() -> Vec<TimelineEntry> {
         let action = Action::Crash(Target::Leader);
         vec![TimelineEntry {
-            due: Trigger::At(0),
-            act: action,
-            lasts: None,
-            standing: false,
             note: Some("It falls.".to_owned()),
+            ..TimelineEntry::new(Trigger::At(0), action)
         }]
     }
 

@@ -30,7 +30,6 @@ use crate::file::action::operator::{StateLossArgs, restart_to_json, state_loss_t
 use crate::file::message::{FilterWithLatency, MessageFilter};
 use crate::file::random_value::Sampler;
 use crate::file::rate::ClockRate;
-use crate::file::references::with_references;
 use crate::file::target::HALVES_KEYWORD;
 use crate::file::to_json::{
     distribution_to_json, duration_to_json, json_list, json_object, nodes_to_json, number_to_json,
@@ -404,9 +403,6 @@ pub(crate) fn action_to_json(action: &plan::Action) -> Json {
 
 fn admin_request_to_json(node: plan::Target, request: &plan::AdminRequest) -> Json {
     match request {
-        plan::AdminRequest::Annotated(annotated) => {
-            with_references(action_to_json(&annotated.action), &annotated.names)
-        }
         plan::AdminRequest::ReplaceDisk => node_action_to_json("replace_disk", node, []),
         plan::AdminRequest::SwapDisk => node_action_to_json("swap_disk", node, []),
         plan::AdminRequest::Transfer(transfer_target) => {

@@ -56,9 +56,7 @@ impl StateLossArgs {
 
 /// Applies the file's `"beyond_raft": true` to an action, so that it runs on any system.
 pub(crate) fn allow_undetected_loss(action: &mut Action) {
-    if let Some(annotated_action) = action.as_annotated_action_mut() {
-        allow_undetected_loss(&mut annotated_action.action);
-    } else if let Action::Administer(target, AdminRequest::Wipe(LossDetection::Required)) = action {
+    if let Action::Administer(target, AdminRequest::Wipe(LossDetection::Required)) = action {
         *action = Action::Wipe(*target);
     } else if let Action::Administer(_, AdminRequest::Restore(detection @ LossDetection::Required)) = action {
         *detection = LossDetection::NotRequired;

@@ -1,4 +1,4 @@
-//! A `when` that waits for a message. The frozen `Trigger` has a predicate that never holds in its place.
+//! A `when` that waits for a message.
 
 use crate::model::action::late_message::Endpoint;
 use crate::model::action::node_names::NodeNames;

@@ -3,7 +3,6 @@
 //! [`Action::properties`] and [`Action::describe`] each have one match arm per action. Most other
 //! methods of [`Action`] are derived from [`Action::properties`].
 
-mod annotated;
 pub(crate) mod degradation;
 mod late_message;
 mod membership_change;
@@ -12,7 +11,6 @@ pub(crate) mod node_names;
 mod throttle;
 pub(crate) mod traffic;
 
-pub use annotated::{AnnotatedAction, Quantifier};
 pub use late_message::{Endpoint, LateMessagePlan};
 pub use membership_change::MembershipChange;
 pub use throttle::Throttle;
@@ -95,7 +93,6 @@ pub enum Action {
 }
 
 /// The admin request of an [`Action::Administer`].
-#[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum AdminRequest {
     /// Transfer leadership to the target node (thesis §3.10). If the target matches several nodes, one
@@ -119,13 +116,9 @@ pub enum AdminRequest {
     Wipe(LossDetection),
     /// Stop the node if it is running, and start it with these system options changed.
     RestartWith(BTreeMap<String, u64>),
-    /// Not a real request: wraps another action to attach an ID, a trigger condition or an expectation.
-    /// The wrapped action has its own target.
-    Annotated(Box<AnnotatedAction>),
 }
 
 /// Whether an action that destroys durable state needs a system that detects the loss.
-#[non_exhaustive]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum LossDetection {
     /// A system that does not declare detection cannot run the scenario.
@@ -357,9 +350,6 @@ impl Action {
     /// actions.
     fn properties(&mut self) -> ActionProperties<'_> {
         match self {
-            Self::Administer(_, AdminRequest::Annotated(annotated_action)) => {
-                annotated_action.action.properties()
-            }
             Self::Crash(target) => undoable_fault(Family::Crash, Some(target)),
             Self::CrashAfterEffects(target, _) => undoable_fault(Family::CrashMidStep, Some(target)),
             Self::Pause(target) => undoable_fault(Family::Pause, Some(target)),
@@ -444,7 +434,7 @@ impl Action {
     pub fn may_lose_state_undetected(&self) -> bool {
         use LossDetection::NotRequired;
         matches!(
-            self.unannotated(),
+            self,
             Self::Wipe(_)
                 | Self::Administer(_, AdminRequest::Wipe(NotRequired) | AdminRequest::Restore(NotRequired))
         )
@@ -466,10 +456,10 @@ impl Action {
     /// that have no selector.
     #[must_use]
     pub fn message_selector(&self) -> Option<MessageSelector> {
-        if let Self::Intercept(filter, _) = self.unannotated() {
+        if let Self::Intercept(filter, _) = self {
             return Some(MessageSelector::from(*filter));
         }
-        if let Self::Traffic(traffic_action) = self.unannotated() {
+        if let Self::Traffic(traffic_action) = self {
             traffic_action.message_selector().copied()
         } else {
             None
@@ -491,7 +481,7 @@ impl Action {
         self.describe_with(&NodeNames::default(), resolved_nodes)
     }
 
-    fn describe_with(&self, names: &NodeNames, resolved_nodes: u64) -> String {
+    pub(crate) fn describe_with(&self, names: &NodeNames, resolved_nodes: u64) -> String {
         let name = |target: &Target| names.label(TargetField::Node, *target, resolved_nodes);
         match self {
             Self::Crash(target) => format!("crash {}", name(target)),
@@ -569,7 +559,6 @@ impl AdminRequest {
                     options.iter().map(|(name, value)| format!("{name}={value}")).collect();
                 format!("restart {recipient} with {}", options.join(", "))
             }
-            Self::Annotated(annotated) => annotated.action.describe_with(&annotated.names, resolved_nodes),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Names for nodes (`as` in a scenario file), and the other targets that the frozen [`Target`] cannot represent.
+//! Names for nodes (`as` in a scenario file), and the other targets that depend on more than the state of the cluster.
 //!
 //! The action itself has [`STAND_IN`] in such a field, and the simulator replaces that before the action runs.
 
@@ -61,7 +61,7 @@ impl TargetField {
         }
     }
 
-    /// This field of an action without annotations, if the action has it.
+    /// This field of an action, if it has one.
     pub fn of(self, action: &mut Action) -> Option<&mut Target> {
         use MembershipChange::{Add, Learn, Remove, Replace};
         use TrafficAction::{Deliver, DeliverCopy, Intercept};
@@ -96,11 +96,14 @@ impl TargetField {
 }
 
 impl NodeNames {
-    pub(crate) fn is_empty(&self) -> bool {
+    /// Returns true if the action neither gives nor uses a name.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
         self.definitions.is_empty() && self.uses.is_empty()
     }
 
-    pub(crate) fn references_mut(&mut self) -> impl Iterator<Item = &mut NodeReference> {
+    /// All references in the definitions and the uses.
+    pub fn references_mut(&mut self) -> impl Iterator<Item = &mut NodeReference> {
         let used = self.uses.iter_mut().flat_map(|(_, references)| references);
         used.chain(self.definitions.iter_mut().flat_map(|(_, references)| references))
     }

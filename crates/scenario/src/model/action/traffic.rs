@@ -5,12 +5,10 @@ use crate::model::action::node_names::{NodeNames, TargetField};
 use crate::model::action::{Interference, LateMessagePlan, MessageFilter, Target, Throttle};
 use crate::random::distribution::Distribution;
 use crate::text::{format_duration, node_ranges};
-use std::fmt;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::Term;
 
 /// The network action of an [`Action::Traffic`](crate::model::plan::Action::Traffic).
-#[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum TrafficAction {
     /// Partitions the cluster into two random halves.
@@ -38,7 +36,6 @@ pub enum TrafficAction {
     /// Slows down links or nodes. It has no effect without the scenario's `capacity`.
     Throttle(Throttle),
     /// Cuts, flaps or slows down chosen links.
-    #[doc(hidden)]
     Links(LinkFault),
     /// Makes each fsync of these nodes take this long.
     SlowDisk(Target, Distribution),
@@ -51,8 +48,7 @@ pub enum TrafficAction {
 }
 
 /// Selects messages for an action. Unlike a [`MessageFilter`], it can refer to nodes by role.
-#[non_exhaustive]
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct MessageSelector {
     /// Matches only messages of this type, such as AppendEntries. `None` matches every type.
     pub kind: Option<Kind>,
@@ -65,21 +61,7 @@ pub struct MessageSelector {
     /// Which of the matching messages to select, by position.
     pub nth: Nth,
     /// Matches these messages of clients, and none between nodes. The client's end is then [`Target::All`].
-    #[doc(hidden)]
     pub client: Option<ClientMessage>,
-}
-
-// An `explore` checkpoint identifies its plan by this text, so `client` appears only if it is set.
-impl fmt::Debug for MessageSelector {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { kind, from, to, term, nth, client } = self;
-        let mut fields = f.debug_struct("MessageSelector");
-        fields.field("kind", kind).field("from", from).field("to", to).field("term", term).field("nth", nth);
-        if let Some(client) = client {
-            fields.field("client", client);
-        }
-        fields.finish()
-    }
 }
 
 /// A message between a client and a node.

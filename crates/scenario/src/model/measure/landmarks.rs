@@ -2,7 +2,7 @@
 //! was measured, and it lies on the same side of each bound as the true percentile.
 
 use crate::model::bound::Bound;
-use crate::model::measure::{Histogram, bucket_index};
+use crate::model::measure::histogram::{Histogram, bucket_index};
 
 /// The values of a histogram that do not exceed a limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -13,8 +13,7 @@ use crate::world::faults::lifetime;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::{Chance, Key};
-use whitewater_scenario::internal::{LinkEffect, LinkFault};
-use whitewater_scenario::plan::{Action, Direction, Target, TrafficAction};
+use whitewater_scenario::plan::{Action, Direction, LinkEffect, LinkFault, Target, TrafficAction};
 
 /// The links between two bitmasks of nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,8 +9,7 @@ use crate::sightings::Sighting;
 use crate::world::World;
 use whitewater_check::observe::{Observe, Role};
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::internal::{MessageStage, MessageTrigger, TargetField, message_trigger_of};
-use whitewater_scenario::plan::{Endpoint, Nth, Plan, Target};
+use whitewater_scenario::plan::{Endpoint, MessageStage, MessageTrigger, Nth, Plan, Target, TargetField};
 
 #[derive(Debug)]
 struct Watch {
@@ -27,10 +26,10 @@ pub(crate) struct MessageTriggers(Vec<Watch>);
 
 impl MessageTriggers {
     pub(super) fn new(plan: &Plan) -> Self {
-        let watches = plan.actions().enumerate().filter_map(|(entry, action)| {
+        let watches = plan.timeline.iter().enumerate().filter_map(|(entry, action)| {
             Some(Watch {
                 entry,
-                trigger: message_trigger_of(action)?.clone(),
+                trigger: action.due.message()?.clone(),
                 since: None,
                 match_count: 0,
                 fired_on: None,
@@ -49,10 +48,6 @@ impl MessageTriggers {
             .extend(waiting.map(|watch| (watch.trigger.stage, watch.trigger.selector)));
         interceptor.is_watching |= !self.0.is_empty();
         interceptor.is_always_needed |= !self.0.is_empty();
-    }
-
-    pub(super) fn of_entry(&self, entry: usize) -> Option<&MessageTrigger> {
-        self.0.iter().find(|watch| watch.entry == entry).map(|watch| &watch.trigger)
     }
 
     pub(super) fn arm(&mut self, entry: usize, now: Nanos) {
@@ -88,7 +83,7 @@ pub(crate) fn read_sightings<S: System>(world: &mut World<S>) {
                 let entry = watch.entry;
                 world.environment.action_reports.timeline[entry].fired_on = Some(sighting);
                 world.timeline.message_triggers.subscribe(&mut world.environment.interceptor);
-                let (_, delay) = world.plan.timeline[entry].due.condition().expect("the entry has a `when`");
+                let (_, delay) = world.plan.timeline[entry].due.awaited().expect("the entry has a `when`");
                 world.schedule_timeline_action(entry, delay.saturating_sub(TRIGGER_DELAY));
             }
         }

@@ -46,8 +46,6 @@ struct FaultRuleState {
     fired_count: u64,
     /// The number of fault injections that have been scheduled for the rule.
     scheduled_count: u64,
-    /// The condition that fires the rule. `None` for a periodic rule.
-    trigger: Option<Condition>,
     /// Whether the trigger was true at the last check.
     trigger_was_true: bool,
     /// The weight of each candidate action.
@@ -59,16 +57,9 @@ impl Nemesis {
         let rule_states = plan.chaos.iter().enumerate().map(|(rule_index, rule)| {
             let key = keys.key(KeyPurpose::Nemesis, rule_index as u64);
             let weights = rule.pick.iter().map(|choice| choice.weight).collect();
-            FaultRuleState {
-                key,
-                fired_count: 0,
-                scheduled_count: 0,
-                trigger: rule.trigger(),
-                trigger_was_true: false,
-                weights,
-            }
+            FaultRuleState { key, fired_count: 0, scheduled_count: 0, trigger_was_true: false, weights }
         });
-        let dependencies = plan.chaos.iter().filter_map(Chaos::trigger).map(|trigger| trigger.dependencies());
+        let dependencies = plan.chaos.iter().filter_map(Chaos::condition).map(Condition::dependencies);
         Self {
             trigger_dependencies: dependencies
                 .fold(StateDependencies::NOTHING, |combined, rule_dependencies| combined | rule_dependencies),
@@ -107,11 +98,8 @@ impl<S: System> World<S> {
     /// Schedules the first injection of each periodic `chaos` rule. Also starts recording which message
     /// kinds the system sends, if a late-message (`straggle`) fault may need to pick one.
     pub(crate) fn schedule_random_faults(&mut self) {
-        let random_actions = self.plan.chaos.iter().flat_map(|rule| &rule.pick).map(|choice| &choice.act);
-        let mut actions =
-            self.plan.timeline.iter().map(|timeline_entry| &timeline_entry.act).chain(random_actions);
         let has_straggle =
-            actions.any(|action| matches!(action, Action::Traffic(TrafficAction::Straggle(_))));
+            self.plan.actions().any(|action| matches!(action, Action::Traffic(TrafficAction::Straggle(_))));
         self.environment.interceptor.late_message_faults.records_sent_kinds = has_straggle;
         self.environment.interceptor.is_always_needed |= has_straggle;
         for rule_index in 0..self.plan.chaos.len() {
@@ -129,7 +117,7 @@ impl<S: System> World<S> {
             return;
         }
         for rule_index in 0..self.plan.chaos.len() {
-            let Some(predicate) = &self.nemesis.fault_rules[rule_index].trigger else { continue };
+            let Some(predicate) = self.plan.chaos[rule_index].condition() else { continue };
             let is_true = predicate.holds(&self.cluster_view());
             let was_true =
                 std::mem::replace(&mut self.nemesis.fault_rules[rule_index].trigger_was_true, is_true);

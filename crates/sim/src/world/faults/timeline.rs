@@ -17,8 +17,7 @@ use crate::world::named_nodes::{self, NamedNodes, Place};
 use crate::world::watch::deadline;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose};
-use whitewater_scenario::internal::{ALWAYS_TRUE, timeline_actions};
-use whitewater_scenario::plan::{Action, Plan, TrafficAction, Trigger};
+use whitewater_scenario::plan::{Action, Awaited, Plan, TrafficAction, Trigger};
 use whitewater_scenario::predicate::{Condition, StateDependencies};
 use whitewater_scenario::scenario::is_terminal_control;
 
@@ -49,8 +48,6 @@ pub(crate) struct Timeline {
     /// Whether a `deliver` or a `deliver_copy` may be waiting for a message.
     pub has_waiting_delivery: bool,
     action_states: Vec<ActionState>,
-    /// The condition that each action waits for.
-    trigger_conditions: Vec<Option<Condition>>,
     /// For each action that sends an admin request or has names, the reason why its last attempt failed.
     blocked_reasons: Vec<Option<&'static str>>,
     /// The number of actions that wait for a condition or a target, and so are polled after each step.
@@ -60,9 +57,8 @@ pub(crate) struct Timeline {
 impl Timeline {
     pub(crate) fn new(plan: &Plan, keys: &KeyGenerator) -> Self {
         let key = keys.key(KeyPurpose::Timeline, 0);
-        let trigger_conditions: Vec<_> = timeline_actions(plan).map(|action| action.trigger()).collect();
-        let action_states = vec![ActionState::Pending; trigger_conditions.len()];
-        let blocked_reasons = vec![None; trigger_conditions.len()];
+        let action_states = vec![ActionState::Pending; plan.timeline.len()];
+        let blocked_reasons = vec![None; plan.timeline.len()];
         let mut timeline = Self {
             key,
             names: NamedNodes::new(plan),
@@ -70,15 +66,14 @@ impl Timeline {
             began_at: None,
             has_waiting_delivery: false,
             action_states,
-            trigger_conditions,
             blocked_reasons,
             waiting_action_count: 0,
         };
-        for (action_index, timeline_entry) in plan.actions().enumerate() {
+        for (action_index, timeline_entry) in plan.timeline.iter().enumerate() {
             // Watch the condition from the start if the action is the first, or has a `Whenever` trigger,
             // which does not wait for the previous action.
             if action_index == 0 || matches!(timeline_entry.due, Trigger::Whenever(..)) {
-                timeline.watch_condition(action_index, 0);
+                timeline.watch_condition(plan, action_index, 0);
             }
         }
         timeline
@@ -126,12 +121,6 @@ impl Timeline {
 
     /// Explains why an action never ran, although it did not have to wait for the previous one.
     fn reason_not_run(&self, plan: &Plan, action_index: usize) -> String {
-        let condition_text = self
-            .message_triggers
-            .of_entry(action_index)
-            .map(ToString::to_string)
-            .or_else(|| self.trigger_conditions[action_index].as_ref().map(Condition::to_string))
-            .unwrap_or_default();
         match (&plan.timeline[action_index].due, self.action_states[action_index]) {
             (_, ActionState::AwaitingTarget)
                 if self.blocked_reasons[action_index].is_none()
@@ -151,22 +140,17 @@ impl Timeline {
             (_, ActionState::AwaitingTarget) => self.blocked_reasons[action_index]
                 .unwrap_or("no node or message matched its target")
                 .to_owned(),
-            (Trigger::When(..) | Trigger::Whenever(..), ActionState::AwaitingCondition) => {
-                format!("it was still waiting for `{condition_text}` at the end of `run_for`")
+            (Trigger::When(awaited, _) | Trigger::Whenever(awaited, _), ActionState::AwaitingCondition) => {
+                format!("it was still waiting for `{awaited}` at the end of `run_for`")
             }
-            (Trigger::When(_, delay), _)
-                if self.trigger_conditions[action_index] == Some(ALWAYS_TRUE.into()) =>
-            {
+            (Trigger::When(Awaited::Condition(condition), delay), _) if *condition == Condition::ALWAYS => {
                 format!(
                     "it was due {} after the previous entry, past the end of `run_for`",
                     format_duration(*delay)
                 )
             }
-            (Trigger::When(_, delay) | Trigger::Whenever(_, delay), _) => {
-                format!(
-                    "it was due {} after `{condition_text}`, past the end of `run_for`",
-                    format_duration(*delay)
-                )
+            (Trigger::When(awaited, delay) | Trigger::Whenever(awaited, delay), _) => {
+                format!("it was due {} after `{awaited}`, past the end of `run_for`", format_duration(*delay))
             }
             (Trigger::At(time), _) => {
                 format!("it was due at {}, past the end of `run_for`", format_duration(*time))
@@ -175,9 +159,9 @@ impl Timeline {
     }
 
     /// Starts watching an action's trigger condition, if the action has one.
-    fn watch_condition(&mut self, action_index: usize, now: Nanos) {
+    fn watch_condition(&mut self, plan: &Plan, action_index: usize, now: Nanos) {
         self.message_triggers.arm(action_index, now);
-        if self.trigger_conditions[action_index].is_some() {
+        if plan.timeline[action_index].due.awaited().is_some() {
             self.set_state(action_index, ActionState::AwaitingCondition);
         }
     }
@@ -191,7 +175,7 @@ impl Timeline {
             .get(action_index + 1)
             .is_some_and(|timeline_entry| matches!(timeline_entry.due, Trigger::When(..)))
         {
-            self.watch_condition(action_index + 1, now);
+            self.watch_condition(plan, action_index + 1, now);
         }
     }
 
@@ -240,8 +224,7 @@ impl<S: System> World<S> {
         deadline::start(self, action_index);
         self.environment.trace_cluster_event(RecordKind::Act, action_index as u64 + 1, 0);
         if let Some(next) = self.plan.timeline.get(action_index + 1)
-            && matches!(next.due, Trigger::When(..))
-            && let Some(condition) = &self.timeline.trigger_conditions[action_index + 1]
+            && let Trigger::When(Awaited::Condition(condition), _) = &next.due
         {
             self.environment.action_reports.timeline[action_index + 1].has_stale_marker =
                 self.cluster_view().holds_only_through(condition, &earlier_markers);
@@ -317,10 +300,8 @@ impl<S: System> World<S> {
     }
 
     fn poll_action_condition(&mut self, action_index: usize) {
-        let Some((_, delay)) = self.plan.timeline[action_index].due.condition() else { return };
-        if self.timeline.trigger_conditions[action_index]
-            .as_ref()
-            .is_some_and(|trigger| trigger.holds(&self.cluster_view()))
+        if let Some((Awaited::Condition(condition), delay)) = self.plan.timeline[action_index].due.awaited()
+            && condition.holds(&self.cluster_view())
         {
             self.schedule_timeline_action(action_index, delay);
         }

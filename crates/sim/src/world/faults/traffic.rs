@@ -110,7 +110,6 @@ impl<S: System> World<S> {
                 self.nemesis.suspend(self.environment.now.saturating_add(duration.unwrap_or(Nanos::MAX)));
                 Some(Applied::DONE.unless(self.plan.chaos.is_empty(), NoEffect::NoChaos))
             }
-            _ => None,
         }
     }
 

@@ -6,8 +6,7 @@ use crate::replica::System;
 use crate::world::World;
 use std::ops::Range;
 use whitewater_check::types::{Command, Nanos};
-use whitewater_scenario::internal::{DecodedAction, timeline_actions};
-use whitewater_scenario::plan::{Action, AdminRequest, Plan, Target};
+use whitewater_scenario::plan::{Action, AdminRequest, Plan, Target, TimelineEntry};
 use whitewater_scenario::predicate::StateDependencies;
 
 /// Tracks the completion of the timeline actions that have an ID.
@@ -63,16 +62,16 @@ pub(crate) struct RequestCounts([(RequestKind, usize); 4]);
 
 impl CompletionTracker {
     pub(super) fn new(plan: &Plan) -> Self {
-        let to_tracked_action = |(timeline_index, action): (usize, DecodedAction<'_>)| {
+        let to_tracked_action = |(timeline_index, action): (usize, &TimelineEntry)| {
             Some(TrackedAction {
                 timeline_index,
-                id: action.id?.to_owned(),
+                id: action.id.clone()?,
                 state: CompletionState::NotRequested,
                 response_time: None,
             })
         };
         Self {
-            tracked_actions: timeline_actions(plan).enumerate().filter_map(to_tracked_action).collect(),
+            tracked_actions: plan.timeline.iter().enumerate().filter_map(to_tracked_action).collect(),
             pending_count: 0,
             client_commands: Vec::new(),
         }

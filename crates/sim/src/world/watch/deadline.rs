@@ -10,7 +10,6 @@ use crate::world::watch::LiveClusterView;
 use std::ops::Range;
 use whitewater_check::markers::Markers;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::internal::{deadline_of, names_in, negation_of};
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::predicate::{ClusterView, Condition};
 use whitewater_scenario::text::format_duration;
@@ -88,13 +87,13 @@ fn update<S: System>(world: &mut World<S>, change: impl Fn(&mut Deadline, &LiveC
 
 impl Deadline {
     pub(super) fn of(condition: &Condition, plan: &Plan) -> Option<Box<Self>> {
-        let (predicate, limit, id) = deadline_of(condition)?;
+        let (predicate, limit, id) = condition.deadline()?;
         Some(Box::new(Self {
-            negation: negation_of(&predicate),
-            unknown_names: names_in(&predicate).into_iter().map(str::to_owned).collect(),
-            predicate,
+            negation: predicate.negation(),
+            unknown_names: predicate.node_names().into_iter().map(str::to_owned).collect(),
+            predicate: predicate.clone(),
             limit,
-            action_index: plan.actions().position(|entry| entry.id() == Some(id)),
+            action_index: plan.timeline.iter().position(|entry| entry.id.as_deref() == Some(id)),
             started_at: None,
             earlier_markers: Markers::default(),
             false_since: None,

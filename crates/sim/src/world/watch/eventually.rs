@@ -5,7 +5,6 @@ use crate::replica::System;
 use crate::verdict::measured::LATE_CONDITION_SUFFIX;
 use crate::world::World;
 use crate::world::watch::WatchedExpectation;
-use whitewater_scenario::internal::reads_terms_or_logs;
 use whitewater_scenario::text::{format_duration, node_names};
 
 /// Whether the expectations that `run_for` has left open are settled.
@@ -29,7 +28,7 @@ impl<S: System> World<S> {
             expectation.is_overdue = (has_fault || expectation.first_true_at.is_none())
                 && expectation.result_before_recovery.as_ref().is_some_and(|result| !result.held);
             // Predicates skip the term and the log of a node that is down, which could hide a difference.
-            if !has_down_node || !reads_terms_or_logs(&expectation.condition) {
+            if !has_down_node || !expectation.condition.reads_terms_or_logs() {
                 expectation.settled_result =
                     expectation.result_before_recovery.clone().filter(|result| result.held);
             }

@@ -18,15 +18,13 @@ use whitewater_check::markers::Markers;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Observation, Observe, Role};
 use whitewater_check::types::{Command, Nanos, NodeId};
-use whitewater_scenario::internal::{Claim, claims_of, negation_of};
-use whitewater_scenario::plan::{Plan, Quantifier};
+use whitewater_scenario::plan::{Claim, Plan, Quantifier};
 use whitewater_scenario::predicate::{ClusterView, Condition, NodeView, StateDependencies};
 
 /// The evaluation state of a run's condition-based expectations.
 #[derive(Debug)]
 pub(crate) struct ExpectationWatcher {
-    /// The expectations on cluster conditions: first those in `Plan::expect`, then those from
-    /// `Plan::expected_conditions`.
+    /// The expectations on cluster conditions.
     pub expectations: Vec<WatchedExpectation>,
     /// The parts of the cluster state that the conditions still being watched depend on.
     dependencies: StateDependencies,
@@ -73,12 +71,11 @@ impl WatchedExpectation {
 }
 
 impl ExpectationWatcher {
-    /// Creates a watcher for the plan's expectations. Call before `Plan::without_annotations`, which
-    /// removes some of the conditions.
+    /// Creates a watcher for the plan's expectations.
     pub(crate) fn new(plan: &Plan) -> Self {
         let expectations =
-            Vec::from_iter(claims_of(plan).enumerate().filter_map(|(expectation_index, claim)| {
-                let Claim::Condition(quantifier, condition) = claim else { return None };
+            Vec::from_iter(plan.expect.iter().enumerate().filter_map(|(expectation_index, claim)| {
+                let Claim::Condition(quantifier, condition) = claim.clone() else { return None };
                 let deadline = Deadline::of(&condition, plan);
                 let is_watched = deadline.is_none()
                     && !matches!(quantifier, Quantifier::Finally | Quantifier::BeforeRecovery);
@@ -87,7 +84,7 @@ impl ExpectationWatcher {
                 Some(WatchedExpectation {
                     expectation_index,
                     quantifier,
-                    negation: (quantifier == Quantifier::Always).then(|| negation_of(&condition)),
+                    negation: (quantifier == Quantifier::Always).then(|| condition.negation()),
                     deadline,
                     condition,
                     first_true_at: None,

@@ -7,8 +7,7 @@ use crate::runs::run_plan;
 use std::collections::BTreeMap;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::draws::{Key, KeyPurpose};
-use whitewater_scenario::internal::{MeasureName, Measurements};
-use whitewater_scenario::measure::Histogram;
+use whitewater_scenario::measure::{Histogram, Measure, Measurements};
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
@@ -41,7 +40,7 @@ fn stormy_scenario(system: &str, clients: &str, loss: f64, other_fault: &str) ->
 
 /// Returns the samples of each measure.
 fn assert_equals_reference(plan: &Plan, verdict: &Verdict, case: &str) -> BTreeMap<&'static str, Vec<u64>> {
-    let measured = Measurements::of_run(&verdict.measures).histograms;
+    let measured = verdict.measures.histograms;
     let expected = reference::samples(plan, verdict, 120 * MS, true);
     assert_eq!(measured.len(), expected.len());
     for (measure, histogram) in measured {
@@ -71,8 +70,7 @@ fn every_measure_equals_a_slow_computation_from_the_trace() {
             let verdict = run_plan(scenario.plan(seed), &settings);
             let untraced_verdict =
                 run_plan(scenario.plan(seed), &Settings { checks: false, ..Settings::default() });
-            let [measured, untraced] =
-                [&verdict, &untraced_verdict].map(|run| Measurements::of_run(&run.measures).histograms);
+            let [measured, untraced] = [&verdict, &untraced_verdict].map(|run| run.measures.histograms);
             assert_eq!(measured, untraced, "{system} {pace} {seed}");
             let expected =
                 assert_equals_reference(&scenario.plan(seed), &verdict, &format!("{system} {pace} {seed}"));
@@ -111,10 +109,10 @@ fn longest_outage(timeline: &str, names: &[NodeId], pace: &str) -> (f64, f64) {
         r#"{{ version: 1, name: "a", nodes: 5, run_for: "4s", settle: false, measure: ["longest_outage"],
         clients: [{{ count: 1, {pace}: "50ms", reads: 0 }}], timeline: [{timeline}] }}"#
     ));
-    let measure = MeasureName::from_name("longest_outage").expect("it is a measure");
+    let measure = Measure::from_name("longest_outage").expect("it is a measure");
     let values = Vec::from_iter((1..=40).map(|seed| {
         let verdict = run_plan(scenario.plan(seed), &Settings::default());
-        Measurements::of_run(&verdict.measures).histograms[&measure].sum() as f64 / 1e6
+        verdict.measures.histograms[&measure].sum() as f64 / 1e6
     }));
     let mean = values.iter().sum::<f64>() / 40.0;
     (mean, (values.iter().map(|value| (value - mean).powi(2)).sum::<f64>() / 39.0 / 40.0).sqrt())

@@ -12,7 +12,6 @@ use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 use std::collections::BTreeMap;
 use whitewater_scenario::draws::mix;
-use whitewater_scenario::internal::{chaos_actions, timeline_actions};
 use whitewater_scenario::plan::{Action, AdminRequest, CrashMode, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::{EarlyEnd, is_unmet_cause};

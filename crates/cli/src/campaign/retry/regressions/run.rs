@@ -28,7 +28,7 @@ use whitewater_report::format::pluralize;
 use whitewater_report::internal::component_failure_name;
 use whitewater_report::subject::CommandOptions;
 use whitewater_report::test_report::{Regression, RegressionStatus, Regressions, TestReport};
-use whitewater_scenario::plan::{Expect, FEATURE_OPTIONS, Plan};
+use whitewater_scenario::plan::{Claim, FEATURE_OPTIONS, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_systems::SystemEntry;
@@ -377,7 +377,7 @@ impl<'a> ClusterTarget<'a> {
 fn plan_of_plain_scenario(scenario: &Scenario) -> Plan {
     let mut plan = default_plan(scenario);
     // A regression test fails while the violation occurs.
-    plan.expect.retain(|expectation| !matches!(expectation, Expect::Violates(_)));
+    plan.expect.retain(|expectation| !matches!(expectation, Claim::Violates(_)));
     if scenario.single_run_can_fail() {
         Plan { free: false, ..plan }
     } else if plan.free && plan.chaos.is_empty() && scenario.min_runs() > 1 {

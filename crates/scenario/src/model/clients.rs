@@ -1,13 +1,11 @@
-//! What a scenario says about its clients and their measures that [`Plan`](crate::plan::Plan) has no field for.
+//! How a plan's clients behave.
 
-use crate::model::geography::Geography;
-use crate::model::measure::catalog::{MeasureBound, MeasureName};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use whitewater_check::types::Nanos;
 
 /// Above the latency of most healthy clusters, and no longer than an outage that ends with an election usually is.
-pub(crate) const DEFAULT_OUTAGE_THRESHOLD: Nanos = 150_000_000;
+pub const DEFAULT_OUTAGE_THRESHOLD: Nanos = 150_000_000;
 
 /// How long a client waits for a response, unless the scenario says otherwise.
 pub const DEFAULT_CLIENT_TIMEOUT: Nanos = 500_000_000;
@@ -47,33 +45,6 @@ impl ClientRetries {
             Self::NextNode => "next_node",
             Self::RoundRobin => "round_robin",
             Self::OnTimeout => "on_timeout",
-        }
-    }
-}
-
-/// The settings of a plan's clients, and the measures that neither the plan nor its `capacity` can name.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct ClientSettings {
-    /// How the clients look for the leader.
-    pub retries: ClientRetries,
-    /// Where they are.
-    pub geography: Geography,
-    /// Longer outages count as downtime.
-    pub outage_threshold: Nanos,
-    /// What to measure.
-    pub measures: Vec<MeasureName>,
-    /// The bounds on these measures.
-    pub bounds: Vec<MeasureBound>,
-}
-
-impl Default for ClientSettings {
-    fn default() -> Self {
-        Self {
-            retries: ClientRetries::default(),
-            geography: Geography::default(),
-            outage_threshold: DEFAULT_OUTAGE_THRESHOLD,
-            measures: Vec::new(),
-            bounds: Vec::new(),
         }
     }
 }
