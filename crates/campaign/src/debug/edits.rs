@@ -76,27 +76,32 @@ impl Debugger {
         };
         let records_before_edit = records_unaffected_by_edit(self.trace_so_far());
         let trace_len = self.current_stop().noted;
-        self.apply_edit(Action::Intercept(message_filter, intercept_effect), sent_at, None, |debugger| {
-            let trace = &debugger.stop_table.verdict.trace;
-            // The action that intercepts the message adds one trace record before the message is sent, so in
-            // the edited run the send is at `position + 1`.
-            let record_kind = trace.get(position + 1)?.what;
-            if trace.get(..=trace_len).map(records_unaffected_by_edit)? != records_before_edit {
-                return None;
-            }
-            let is_arrival =
-                |record: &Record| (record.time, record.node) == (edit_time, in_flight_message.to);
-            match edit {
-                MessageEdit::Drop | MessageEdit::Hold => {
-                    matches!(record_kind, RecordKind::Dropped(_) | RecordKind::Held(_))
-                        .then(|| debugger.stop_table.first_stop_where(|stop| stop.noted > trace_len))
+        self.apply_edit(
+            Action::Intercept(message_filter.into(), intercept_effect),
+            sent_at,
+            None,
+            |debugger| {
+                let trace = &debugger.stop_table.verdict.trace;
+                // The action that intercepts the message adds one trace record before the message is sent, so in
+                // the edited run the send is at `position + 1`.
+                let record_kind = trace.get(position + 1)?.what;
+                if trace.get(..=trace_len).map(records_unaffected_by_edit)? != records_before_edit {
+                    return None;
                 }
-                MessageEdit::Deliver => trace[trace_len..]
-                    .iter()
-                    .any(is_arrival)
-                    .then(|| debugger.stop_table.first_stop_where(|stop| stop.time >= edit_time)),
-            }
-        })
+                let is_arrival =
+                    |record: &Record| (record.time, record.node) == (edit_time, in_flight_message.to);
+                match edit {
+                    MessageEdit::Drop | MessageEdit::Hold => {
+                        matches!(record_kind, RecordKind::Dropped(_) | RecordKind::Held(_))
+                            .then(|| debugger.stop_table.first_stop_where(|stop| stop.noted > trace_len))
+                    }
+                    MessageEdit::Deliver => trace[trace_len..]
+                        .iter()
+                        .any(is_arrival)
+                        .then(|| debugger.stop_table.first_stop_where(|stop| stop.time >= edit_time)),
+                }
+            },
+        )
     }
 
     /// Returns a filter that matches only the message whose send record is at this trace position, and

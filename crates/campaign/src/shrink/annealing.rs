@@ -162,14 +162,7 @@ impl Shrinker<'_> {
         let verdict = self.run_with_action_log();
         let action_log = verdict.and_then(|verdict| verdict.story);
         let message_actions = action_log.map(|action_log| action_log.messages).unwrap_or_default();
-        let message_filter_of = |timeline_entry: TimelineEntry| {
-            if let Action::Intercept(message_filter, _) = timeline_entry.act {
-                Some(message_filter)
-            } else {
-                None
-            }
-        };
-        message_actions.into_iter().filter_map(message_filter_of).collect()
+        message_actions.iter().filter_map(|entry| Some(entry.act.interception()?.0)).collect()
     }
 }
 
@@ -315,7 +308,7 @@ pub(super) fn random_node(plan: &Plan, rng: &mut KeyedRng) -> Target {
 /// Returns a random variation of an action: the same action on another node, or on another message
 /// between the same nodes.
 fn vary_action(action: &Action, plan: &Plan, rng: &mut KeyedRng) -> Action {
-    if let Action::Intercept(message_filter, intercept_effect) = action {
+    if let Some((message_filter, intercept_effect)) = action.interception() {
         let term = message_filter
             .term
             .filter(|_| rng.next_below(2) == 0)
@@ -324,12 +317,13 @@ fn vary_action(action: &Action, plan: &Plan, rng: &mut KeyedRng) -> Action {
             .nth
             .map(|occurrence| uniform_between(rng.next_u64(), 1, u64::from(occurrence) + 1) as u32);
         return Action::Intercept(
-            MessageFilter { term, nth: occurrence, ..*message_filter },
-            *intercept_effect,
+            MessageFilter { term, nth: occurrence, ..message_filter }.into(),
+            intercept_effect,
         );
     }
     let new_target = random_node(plan, rng);
-    match action.target().filter(|_| matches!(action, Action::Administer(..)) && rng.next_below(2) == 0) {
+    let is_administrative = matches!(action, Action::Administer(..)) || action.is_operator_action();
+    match action.target().filter(|_| is_administrative && rng.next_below(2) == 0) {
         Some(target) => with_new_target(action, target, plan, rng),
         None => action.with_target(new_target),
     }
@@ -386,16 +380,17 @@ pub(super) fn random_timeline_entry(
         10..14 => {
             with_new_target(&action_templates[rng.next_below(action_templates.len())], target, plan, rng)
         }
-        14 | 15 => Action::Intercept(rng.choose(message_filters), Interference::Drop),
-        16 => {
-            Action::Intercept(MessageFilter { nth: None, ..rng.choose(message_filters) }, Interference::Drop)
-        }
+        14 | 15 => Action::Intercept(rng.choose(message_filters).into(), Interference::Drop),
+        16 => Action::Intercept(
+            MessageFilter { nth: None, ..rng.choose(message_filters) }.into(),
+            Interference::Drop,
+        ),
         17 => Action::Intercept(
-            rng.choose(message_filters),
+            rng.choose(message_filters).into(),
             Interference::Delay(rng.choose(&[5, 10, 20, 50]) * MS),
         ),
         _ => Action::Intercept(
-            rng.choose(message_filters),
+            rng.choose(message_filters).into(),
             Interference::Duplicate(rng.choose(&[1, 5, 20]) * MS),
         ),
     };

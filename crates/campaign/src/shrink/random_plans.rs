@@ -58,7 +58,7 @@ fn rare_message_faults(action_log: &ActionLog) -> Vec<Action> {
     rare_kinds
         .into_iter()
         .flat_map(|kind| {
-            message_faults.map(|message_fault| Action::Intercept(filter_for_kind(kind), message_fault))
+            message_faults.map(|message_fault| Action::Intercept(filter_for_kind(kind).into(), message_fault))
         })
         .collect()
 }
@@ -215,7 +215,7 @@ mod tests {
     fn drop_message_entry(kind: Kind, occurrence: u32) -> TimelineEntry {
         let message_filter =
             MessageFilter { kind: Some(kind), from: 1, to: 2, term: Some(1), nth: Some(occurrence) };
-        entry_for_action(Action::Intercept(message_filter, Interference::Drop))
+        entry_for_action(Action::Intercept(message_filter.into(), Interference::Drop))
     }
 
     fn action_log_with(actions: &[Action], message_kinds: &[Kind]) -> ActionLog {
@@ -249,7 +249,7 @@ mod tests {
         let message_faults = [Interference::Delay(20 * MS), Interference::Duplicate(20 * MS)];
         assert_eq!(
             action_templates(Some(&action_log)),
-            message_faults.map(|message_fault| Action::Intercept(message_filter, message_fault))
+            message_faults.map(|message_fault| Action::Intercept(message_filter.into(), message_fault))
         );
     }
 }

@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use whitewater_check::types::{Nanos, NodeId, Term};
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::plan::{
-    Action, AdminRequest, ClockPlan, CrashMode, DiskPlan, MEMBERS_OPTION, MessageFilter, NodeNames, Plan,
-    SystemConfig, Target, TimelineEntry, Timing, TrafficAction, Trigger,
+    Action, ClockPlan, CrashMode, DiskPlan, MEMBERS_OPTION, NodeNames, Plan, SystemConfig, Target,
+    TimelineEntry, Timing, Trigger,
 };
 use whitewater_scenario::predicate::Condition;
 
@@ -346,13 +346,13 @@ fn without_election(plan: &Plan, timeline_index: usize, removed_term: Term) -> P
 /// fewer nodes.
 fn simpler_timeline_entries(timeline_entry: &TimelineEntry, node_count: u8) -> Vec<TimelineEntry> {
     let mut candidates = Vec::new();
-    if let Action::Administer(target, AdminRequest::RestartWith(options)) = &timeline_entry.act
+    if let Action::RestartWith(target, options) = &timeline_entry.act
         && options.len() > 1
     {
         candidates.extend(options.keys().map(|name| {
             let mut fewer_options = options.clone();
             fewer_options.remove(name);
-            let act = Action::Administer(*target, AdminRequest::RestartWith(fewer_options));
+            let act = Action::RestartWith(*target, fewer_options);
             TimelineEntry { act, ..timeline_entry.clone() }
         }));
     }
@@ -376,7 +376,7 @@ fn simpler_timeline_entries(timeline_entry: &TimelineEntry, node_count: u8) -> V
             }),
         );
     }
-    if let Action::Traffic(TrafficAction::Straggle(late_message_fault)) = timeline_entry.act {
+    if let Action::Straggle(late_message_fault) = timeline_entry.act {
         let (mut without_isolation, mut with_rounded_delay) = (late_message_fault, late_message_fault);
         without_isolation.isolate = None;
         with_rounded_delay.takes = late_message_fault.takes.map(|duration| duration / MS * MS);
@@ -384,11 +384,11 @@ fn simpler_timeline_entries(timeline_entry: &TimelineEntry, node_count: u8) -> V
             .into_iter()
             .filter(|simpler_fault| *simpler_fault != late_message_fault);
         candidates.extend(simpler_faults.map(|simpler_fault| TimelineEntry {
-            act: Action::Traffic(TrafficAction::Straggle(simpler_fault)),
+            act: Action::Straggle(simpler_fault),
             ..timeline_entry.clone()
         }));
     }
-    if timeline_entry.lasts.is_some() && timeline_entry.act != Action::Traffic(TrafficAction::Quiet) {
+    if timeline_entry.lasts.is_some() && timeline_entry.act != Action::Quiet {
         candidates.push(TimelineEntry { lasts: None, ..timeline_entry.clone() });
     }
     candidates
@@ -407,6 +407,10 @@ pub(super) fn without_nodes(plan: &Plan, removed_mask: u64) -> Plan {
         0 => None,
         node_bit => Some(NodeId(u64::trailing_zeros(node_bit) as u8)),
     };
+    let renumber_target = |target: Target| {
+        let Target::Nodes(node_mask) = target else { return Some(target) };
+        Some(renumber_mask(node_mask)).filter(|node_mask| *node_mask != 0).map(Target::Nodes)
+    };
     let nodes = plan.nodes - removed_mask.count_ones() as u8;
     let renumber_timeline_entry = |timeline_entry: &TimelineEntry| {
         // Conditions and names are not renumbered, so they could refer to a node that no longer exists.
@@ -415,7 +419,7 @@ pub(super) fn without_nodes(plan: &Plan, removed_mask: u64) -> Plan {
         if timeline_entry.due.condition().is_some_and(is_too_high) || timeline_entry.due.message().is_some() {
             return None;
         }
-        let act = renumber_action_nodes(&timeline_entry.act, &renumber_mask)?;
+        let act = timeline_entry.act.map_targets(renumber_target)?;
         Some(TimelineEntry { act, names: NodeNames::default(), ..timeline_entry.clone() })
     };
     let mut initial_states = plan.stored.clone();
@@ -450,58 +454,6 @@ fn with_fewer_initial_members(mut system: SystemConfig, removed_mask: u64) -> Sy
             (*member_count - u64::from((removed_mask & initial_members_mask).count_ones())).max(1);
     }
     system
-}
-
-/// The action with its nodes renumbered. `None` if all of its nodes were removed.
-fn renumber_action_nodes(action: &Action, renumber_mask: &impl Fn(u64) -> u64) -> Option<Action> {
-    if let Action::Partition(partition_masks) = action {
-        let partition_masks = partition_masks
-            .iter()
-            .map(|group_mask| renumber_mask(*group_mask))
-            .filter(|group_mask| *group_mask != 0);
-        let partition_masks: Vec<u64> = partition_masks.collect();
-        return (!partition_masks.is_empty()).then_some(Action::Partition(partition_masks));
-    }
-    if let Action::Intercept(message_filter, intercept_effect) = action {
-        // A mask of `u64::MAX` means "any node", so leave it unchanged.
-        let renumber_endpoint =
-            |node_mask: u64| if node_mask == u64::MAX { node_mask } else { renumber_mask(node_mask) };
-        let message_filter = MessageFilter {
-            from: renumber_endpoint(message_filter.from),
-            to: renumber_endpoint(message_filter.to),
-            ..*message_filter
-        };
-        // If all senders or all receivers were removed, the message filter can never match.
-        return (message_filter.from != 0 && message_filter.to != 0)
-            .then_some(Action::Intercept(message_filter, *intercept_effect));
-    }
-    let renumber_target = |target: Target| {
-        let Target::Nodes(node_mask) = target else { return Some(target) };
-        Some(renumber_mask(node_mask)).filter(|node_mask| *node_mask != 0).map(Target::Nodes)
-    };
-    if let Action::Administer(target, request) = action {
-        let request = match request {
-            AdminRequest::Transfer(transferee) => AdminRequest::Transfer(renumber_target(*transferee)?),
-            AdminRequest::Members(membership_change) => {
-                AdminRequest::Members(membership_change.map_targets(renumber_target)?)
-            }
-            AdminRequest::Snapshot
-            | AdminRequest::ReplaceDisk
-            | AdminRequest::SwapDisk
-            | AdminRequest::Backup
-            | AdminRequest::Restore(_)
-            | AdminRequest::Wipe(_)
-            | AdminRequest::RestartWith(_) => request.clone(),
-        };
-        return Some(Action::Administer(renumber_target(*target)?, request));
-    }
-    if let Action::Traffic(traffic_action) = action {
-        return traffic_action.map_targets(renumber_target).map(Action::Traffic);
-    }
-    match action.target() {
-        Some(target) => renumber_target(target).map(|target| action.with_target(target)),
-        None => Some(action.clone()),
-    }
 }
 
 #[cfg(test)]

@@ -9,8 +9,7 @@ use whitewater_check::property::Property;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::draws::{Key, KeyPurpose};
 use whitewater_scenario::plan::{
-    Action, CrashMode, MessageFilter, Plan, ScriptedRequest, Target, TimelineEntry, Timing, TrafficAction,
-    Trigger,
+    Action, CrashMode, MessageFilter, Plan, ScriptedRequest, Target, TimelineEntry, Timing, Trigger,
 };
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::explore::{Bounds, Granularity};
@@ -58,10 +57,7 @@ fn enabled_events(plan: &Plan, trace: &[Record], remaining_budget: Bounds) -> Ve
         add_if_enabled(Action::Restart(target), !is_up);
         add_if_enabled(Action::Crash(target), is_up && remaining_budget.crashes > 0);
         add_if_enabled(Action::Timeout(target), is_up && !is_leader && remaining_budget.timeouts > 0);
-        add_if_enabled(
-            Action::Traffic(TrafficAction::Heartbeat(target)),
-            is_leader && remaining_budget.heartbeats > 0,
-        );
+        add_if_enabled(Action::Heartbeat(target), is_leader && remaining_budget.heartbeats > 0);
         add_if_enabled(
             Action::Ask(target, 1, ScriptedRequest::Put(0)),
             is_leader && remaining_budget.requests > 0,
@@ -71,7 +67,7 @@ fn enabled_events(plan: &Plan, trace: &[Record], remaining_budget: Bounds) -> Ve
         for nth in 1..=held_messages.count() as u32 {
             let message_filter =
                 MessageFilter { kind: None, from: u64::MAX, to: node.bit(), term: None, nth: Some(nth) };
-            add_if_enabled(Action::Traffic(TrafficAction::DeliverCopy(message_filter.into())), is_up);
+            add_if_enabled(Action::DeliverCopy(message_filter.into()), is_up);
         }
     }
     events
@@ -112,7 +108,7 @@ fn run_random_schedule(
         if matches!(action, Action::Timeout(_)) {
             remaining_budget.timeouts -= 1;
             actions.push(Action::Jump(all_nodes, 601 * SECOND));
-        } else if matches!(action, Action::Traffic(TrafficAction::Heartbeat(_))) {
+        } else if matches!(action, Action::Heartbeat(_)) {
             remaining_budget.heartbeats -= 1;
             actions.push(Action::Jump(all_nodes, 61 * SECOND));
         }

@@ -7,7 +7,7 @@ use crate::suite::adapted_options;
 use serde_json::{Value, json};
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::seeds::SeedRange;
-use whitewater_scenario::plan::{Action, AdminRequest, CrashMode, Plan, SystemConfig};
+use whitewater_scenario::plan::{Action, CrashMode, Plan, SystemConfig};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_systems::SystemEntry;
 
@@ -94,7 +94,7 @@ impl ProjectAdaptation<'_> {
         });
         let mut settings = Vec::new();
         for (path, action) in entry_paths.chain(choice_paths).zip(plan.actions()) {
-            let Action::Administer(_, AdminRequest::RestartWith(options)) = action else { continue };
+            let Action::RestartWith(_, options) = action else { continue };
             let limited_options =
                 self.project.allowed_options.iter().filter(|(name, _)| options.contains_key(*name));
             settings.extend(

@@ -22,7 +22,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use whitewater_check::exemptions::Exemptions;
 use whitewater_components::internal::{ComponentKind, kinds};
-use whitewater_scenario::plan::{Action, AdminRequest, CrashMode, EXTERNAL_SYSTEM, Plan};
+use whitewater_scenario::plan::{Action, CrashMode, EXTERNAL_SYSTEM, Plan};
 use whitewater_scenario::scenario::Diagnostic;
 
 pub(crate) use parse::DEFAULT_REGRESSIONS_DIR;
@@ -163,7 +163,7 @@ impl Project {
         };
         plan.system.options.iter_mut().for_each(constrain_option);
         for action in plan.actions_mut() {
-            if let Action::Administer(_, AdminRequest::RestartWith(options)) = action {
+            if let Action::RestartWith(_, options) = action {
                 options.iter_mut().for_each(constrain_option);
             }
         }

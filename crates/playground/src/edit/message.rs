@@ -45,7 +45,7 @@ impl MessageEdit {
             MessageFault::Duplicate { takes_ms } => Interference::Duplicate(millis_to_nanos(takes_ms)),
         };
         move_to_stop(debugger, stop_index);
-        let response = debugger.dispatch(&Command::Act(Action::Intercept(filter, interference), None));
+        let response = debugger.dispatch(&Command::Act(Action::Intercept(filter.into(), interference), None));
         // The debugger accepts an interception even if it changes no message.
         let new_trace = &debugger.stop_table().verdict.trace;
         if matches!(response, Response::Cannot(_))

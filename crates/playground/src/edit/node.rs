@@ -82,7 +82,8 @@ impl NodeEdit {
                     to: link_endpoints_mask,
                     term: None,
                     nth: None,
-                },
+                }
+                .into(),
                 Interference::Drop,
             ),
             EditKind::Write => Action::Ask(target, client_id, ScriptedRequest::Put(0)),

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::summary::{ScenarioStatus, Summary, Totals};
 use whitewater_check::markers::{Marker, all_markers};
 use whitewater_scenario::family::Family;
-use whitewater_scenario::plan::{Action, AdminRequest, Interference, LinkEffect, TrafficAction};
+use whitewater_scenario::plan::{Action, AdminRequest, Interference, LinkEffect};
 
 /// The notable events (coverage markers) that the `Total:` line counts, each with its printed noun.
 const TOTAL_LINE_EVENTS: [(Marker, &str); 4] = [
@@ -176,26 +176,22 @@ fn counted_as(action: &Action) -> Option<(Family, &'static str)> {
     let name = match action {
         Action::Administer(_, AdminRequest::ReplaceDisk) => return Some((Family::Wipe, "replace_disk")),
         Action::Administer(_, AdminRequest::SwapDisk) => return Some((Family::Wipe, "swap_disk")),
-        Action::Administer(_, AdminRequest::Restore(_)) => "restore",
-        Action::Administer(_, AdminRequest::RestartWith(_)) => "restart",
-        Action::Intercept(_, interference) | Action::Traffic(TrafficAction::Intercept(_, interference)) => {
-            match interference {
-                Interference::Drop => "drop",
-                Interference::Hold => "hold",
-                Interference::Delay(_) => "delay",
-                Interference::Duplicate(_) => "duplicate",
-            }
-        }
-        Action::Traffic(TrafficAction::Straggle(_)) => "straggle",
-        Action::Traffic(TrafficAction::DeliverCopy(_)) => "deliver_copy",
-        Action::Traffic(TrafficAction::CutQuorum(_)) => "cut_quorum",
-        Action::Traffic(TrafficAction::Throttle(_)) => "throttle",
-        Action::Traffic(TrafficAction::Links(fault)) if matches!(fault.effect, LinkEffect::Slow(_)) => {
-            "slow_link"
-        }
-        Action::Traffic(TrafficAction::SlowDisk(..)) => "slow_disk",
-        Action::Traffic(TrafficAction::Stop(_)) => "stop",
-        Action::Traffic(TrafficAction::Kill(_)) => "kill",
+        Action::Restore(..) => "restore",
+        Action::RestartWith(..) => "restart",
+        Action::Intercept(_, interference) => match interference {
+            Interference::Drop => "drop",
+            Interference::Hold => "hold",
+            Interference::Delay(_) => "delay",
+            Interference::Duplicate(_) => "duplicate",
+        },
+        Action::Straggle(_) => "straggle",
+        Action::DeliverCopy(_) => "deliver_copy",
+        Action::CutQuorum(_) => "cut_quorum",
+        Action::Throttle(_) => "throttle",
+        Action::Links(fault) if matches!(fault.effect, LinkEffect::Slow(_)) => "slow_link",
+        Action::SlowDisk(..) => "slow_disk",
+        Action::Stop(_) => "stop",
+        Action::Kill(_) => "kill",
         _ => action.fault_kind()?.name(),
     };
     Some((action.fault_kind()?, name))

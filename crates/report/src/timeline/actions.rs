@@ -5,7 +5,7 @@
 
 use crate::text::format::{format_time, pluralize, printable};
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::plan::{Action, AdminRequest, ClientMessage, TimelineEntry, TrafficAction};
+use whitewater_scenario::plan::{Action, AdminRequest, ClientMessage, TimelineEntry};
 use whitewater_scenario::text::node_ranges;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
@@ -162,15 +162,12 @@ fn affected_node_mask(action: &Action, record: &Record) -> Option<u64> {
             Action::Isolate(..)
                 | Action::Flap(..)
                 | Action::Bridge(_)
-                | Action::Traffic(TrafficAction::Halve | TrafficAction::Partition(_))
+                | Action::Halve
+                | Action::PartitionByRole(_)
         );
         return partition_names_nodes.then_some(partition.nodes);
     }
-    if let Action::Administer(
-        _,
-        AdminRequest::Wipe(_) | AdminRequest::Restore(_) | AdminRequest::RestartWith(_),
-    ) = action
-    {
+    if action.is_operator_action() {
         let is_affected =
             matches!(record.what, RecordKind::Crashed | RecordKind::Disk(_) | RecordKind::Started);
         return is_affected.then_some(record.node.bit());
@@ -182,16 +179,13 @@ fn affected_node_mask(action: &Action, record: &Record) -> Option<u64> {
         );
         return is_admin_request.then_some(record.node.bit());
     }
-    if let Action::Traffic(TrafficAction::Stop(_)) = action
+    if let Action::Stop(_) = action
         && AdminEvent::from_record(record) == Some(AdminEvent::TransferAsked)
     {
         return Some(record.node.bit());
     }
     match (action, record.what) {
-        (
-            Action::Crash(_) | Action::Traffic(TrafficAction::Kill(_) | TrafficAction::Stop(_)),
-            RecordKind::Crashed,
-        )
+        (Action::Crash(_) | Action::Kill(_) | Action::Stop(_), RecordKind::Crashed)
         | (Action::Restart(_), RecordKind::Started)
         | (Action::Pause(_), RecordKind::Paused)
         | (Action::Resume(_), RecordKind::Resumed)
@@ -204,7 +198,7 @@ fn affected_node_mask(action: &Action, record: &Record) -> Option<u64> {
             | Action::FailDisk(_)
             | Action::FillDisk(_)
             | Action::Damage(_)
-            | Action::Wipe(_),
+            | Action::Wipe(..),
             RecordKind::Disk(_),
         ) => Some(record.node.bit()),
         _ => None,
@@ -250,7 +244,7 @@ mod tests {
                 "action 1: partition into n1 n2 | n3 | the rest",
             ),
             (
-                timeline_entry(Action::Intercept(drop_filter, Interference::Drop), None),
+                timeline_entry(Action::Intercept(drop_filter.into(), Interference::Drop), None),
                 0,
                 "action 1: drop AppendEntries #2 from n1 of term 3",
             ),

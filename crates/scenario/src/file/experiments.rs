@@ -6,7 +6,7 @@ use crate::file::action::Action;
 use crate::file::preset::{Preset, SECOND};
 use crate::model::action::degradation::LinkEffect;
 use crate::model::clients::ClientRetries;
-use crate::model::plan::{self, LinkPlan, Plan, Target, TrafficAction};
+use crate::model::plan::{self, LinkPlan, Plan, Target};
 use crate::random::draws::Chance;
 use whitewater_check::types::Nanos;
 
@@ -87,7 +87,7 @@ fn uncovered_settings(preset: Preset, file: &ScenarioFile, plan: &Plan) -> Vec<S
 fn misses(preset: Preset, file: &ScenarioFile, plan: &Plan) -> Vec<String> {
     let actions = || plan.actions();
     let loses_packets = |action: &plan::Action| {
-        let plan::Action::Traffic(TrafficAction::Links(fault)) = action else { return false };
+        let plan::Action::Links(fault) = action else { return false };
         matches!(&fault.effect, LinkEffect::Slow(slowdown) if slowdown.loss != Chance::NEVER)
     };
     let isolates_majority = |action: &plan::Action| {
@@ -97,12 +97,10 @@ fn misses(preset: Preset, file: &ScenarioFile, plan: &Plan) -> Vec<String> {
     };
     let flaps_quickly = |action: &plan::Action| {
         matches!(action, plan::Action::Flap(_, every) if *every < plan.timing.election_timeout_min)
-            || matches!(action, plan::Action::Traffic(TrafficAction::Links(fault))
+            || matches!(action, plan::Action::Links(fault)
                 if matches!(fault.effect, LinkEffect::Flap(every) if every < plan.timing.election_timeout_min))
     };
-    let is_exit = |action: &&plan::Action| {
-        matches!(action, plan::Action::Traffic(TrafficAction::Stop(_) | TrafficAction::Kill(_)))
-    };
+    let is_exit = |action: &&plan::Action| matches!(action, plan::Action::Stop(_) | plan::Action::Kill(_));
     let has_loss = links(plan).any(|link| link.loss != Chance::NEVER) || actions().any(loses_packets);
     let has_reads = plan.clients.iter().any(|group| group.reads != Chance::NEVER);
     let misses = [

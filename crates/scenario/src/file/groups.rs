@@ -1,7 +1,7 @@
 //! The groups of a partition in a scenario file: `"halves"`, `[["n1", "n2"], "n3"]`, `[["leader", "follower"]]`.
 
 use crate::file::target::{HALVES_KEYWORD, REST_KEYWORDS, TargetSpec, highest_node_number};
-use crate::model::plan::{Action, Target, TrafficAction};
+use crate::model::plan::{Action, Target};
 use serde::Deserialize;
 use serde::de::{self, Deserializer, IntoDeserializer, SeqAccess, Visitor};
 use std::fmt;
@@ -27,13 +27,11 @@ pub(crate) struct Group {
 impl PartitionGroups {
     pub(crate) fn to_action(&self) -> Action {
         match self {
-            Self::RandomHalves => Action::Traffic(TrafficAction::Halve),
+            Self::RandomHalves => Action::Halve,
             Self::Explicit(groups) if groups.iter().all(|group| group.roles.is_empty()) => {
                 Action::Partition(groups.iter().map(|group| group.named_nodes).collect())
             }
-            Self::Explicit(groups) => {
-                Action::Traffic(TrafficAction::Partition(groups.iter().map(Group::targets).collect()))
-            }
+            Self::Explicit(groups) => Action::PartitionByRole(groups.iter().map(Group::targets).collect()),
         }
     }
 }

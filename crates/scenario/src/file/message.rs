@@ -7,7 +7,7 @@
 use crate::duration::DurationSpec;
 use crate::file::random_value::{MaybeRandom, Sampler};
 use crate::file::target::TargetSpec;
-use crate::model::action::traffic::ClientMessage;
+use crate::model::action::ClientMessage;
 use crate::model::plan;
 use crate::syntax::path::JsonPath;
 use crate::syntax::suggest::edit_distance;
@@ -215,11 +215,7 @@ impl MessageFilter {
         path: &JsonPath<'_>,
         interference: plan::Interference,
     ) -> plan::Action {
-        let selector = self.resolve(sampler, path);
-        match selector.to_filter() {
-            Some(filter) => plan::Action::Intercept(filter, interference),
-            None => plan::Action::Traffic(plan::TrafficAction::Intercept(selector, interference)),
-        }
+        plan::Action::Intercept(self.resolve(sampler, path), interference)
     }
 }
 

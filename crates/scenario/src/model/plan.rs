@@ -6,10 +6,9 @@
 pub use crate::model::action::degradation::{LinkEffect, LinkFault, Slowdown};
 pub use crate::model::action::message_trigger::{MessageStage, MessageTrigger};
 pub use crate::model::action::node_names::{NodeNames, NodeReference, TargetField};
-pub use crate::model::action::traffic::ClientMessage;
 pub use crate::model::action::{
-    Action, AdminRequest, Direction, Endpoint, Interference, LateMessagePlan, LossDetection,
-    MembershipChange, MessageFilter, MessageSelector, Nth, ScriptedRequest, Target, Throttle, TrafficAction,
+    Action, AdminRequest, ClientMessage, Direction, Endpoint, Interference, LateMessagePlan, LossDetection,
+    MembershipChange, MessageFilter, MessageSelector, Nth, ScriptedRequest, Target, Throttle,
 };
 pub use crate::model::bound::Bound;
 pub use crate::model::capacity::CapacityPlan;
@@ -139,7 +138,7 @@ impl Plan {
         let scripted = self.timeline.iter().filter_map(|entry| entry.due.condition());
         let mut conditions = scripted.chain(self.chaos.iter().filter_map(Chaos::condition));
         conditions.any(|condition| condition.dependencies().intersects(StateDependencies::COVERAGE_MARKERS))
-            || self.actions().any(|action| *action == Action::Traffic(TrafficAction::ElectAfterRareEvent))
+            || self.actions().any(|action| *action == Action::ElectAfterRareEvent)
     }
 
     /// Returns true if the plan has a fault to which `compose_faults` applies.
@@ -149,7 +148,7 @@ impl Plan {
             matches!(
                 action.fault_kind(),
                 Some(Crash | CrashMidStep | Drift | FailDisk | FillDisk | Pause | StallDisk | Wipe)
-            ) || *action == Action::Traffic(TrafficAction::ElectAfterRareEvent)
+            ) || *action == Action::ElectAfterRareEvent
         })
     }
 

@@ -16,7 +16,7 @@ use crate::file::to_json::{duration_to_json, json_list, json_object, nodes_to_js
 use crate::file::write_resolved::{compose_faults_to_json, retries_to_json, system_to_json};
 use crate::model::measure::{MeasureBound, Quantity};
 use crate::model::plan::{
-    Action, Bound, Claim, DEFAULT_OUTAGE_THRESHOLD, InitialState, Plan, SystemConfig, Timing, TrafficAction,
+    Action, Bound, Claim, DEFAULT_OUTAGE_THRESHOLD, InitialState, Plan, SystemConfig, Timing,
 };
 use crate::syntax::json::Json;
 use crate::write::actions::{chaos_to_json, timeline_entry_to_json};
@@ -194,5 +194,5 @@ fn measure_bound_to_json(MeasureBound { measure, percent, bound }: MeasureBound)
 }
 
 fn has_slowdown(plan: &Plan) -> bool {
-    plan.actions().any(|action| matches!(action, Action::Traffic(TrafficAction::Throttle(throttle)) if throttle.slowdown.is_some()))
+    plan.actions().any(|action| matches!(action, Action::Throttle(throttle) if throttle.slowdown.is_some()))
 }

@@ -2,8 +2,8 @@
 
 use whitewater_check::observe::{Kind, MessageName};
 use whitewater_scenario::plan::{
-    Action, AdminRequest, Direction, Endpoint, Interference, LateMessagePlan, MessageFilter, MessageSelector,
-    Nth, Plan, ScriptedRequest, Target, TrafficAction, Trigger,
+    Action, AdminRequest, Direction, Endpoint, Interference, LateMessagePlan, LossDetection, MessageFilter,
+    MessageSelector, Nth, Plan, ScriptedRequest, Target, Trigger,
 };
 use whitewater_scenario::scenario::Scenario;
 
@@ -34,7 +34,10 @@ const MATCH_ALL_MESSAGES: MessageFilter =
     MessageFilter { kind: None, from: u64::MAX, to: u64::MAX, term: None, nth: None };
 
 fn drop_action(message_kind: Kind) -> Action {
-    Action::Intercept(MessageFilter { kind: Some(message_kind), ..MATCH_ALL_MESSAGES }, Interference::Drop)
+    Action::Intercept(
+        MessageFilter { kind: Some(message_kind), ..MATCH_ALL_MESSAGES }.into(),
+        Interference::Drop,
+    )
 }
 
 #[test]
@@ -70,12 +73,12 @@ fn actions_parse_both_as_scheduled_and_as_random_faults() {
         (r#"{"fail_disk": {"node": "minority"}}"#, Action::FailDisk(Target::Minority)),
         (r#"{"fill_disk": {"node": "n3"}}"#, Action::FillDisk(Target::Nodes(0b100))),
         (r#"{"damage": {"node": "crashed"}}"#, Action::Damage(Target::Crashed)),
-        (r#"{"wipe": {"node": "follower"}}"#, Action::Wipe(Target::Follower)),
+        (r#"{"wipe": {"node": "follower"}}"#, Action::Wipe(Target::Follower, LossDetection::NotRequired)),
         (r#"{"jump": {"node": "leader", "by": "60m"}}"#, Action::Jump(Target::Leader, 3_600_000 * MS)),
         (r#"{"drift": {"node": "leader", "rate": 0.5}}"#, Action::Drift(Target::Leader, 500_000)),
         (r#"{"drift": {"node": "n2", "rate": 10}}"#, Action::Drift(Target::Nodes(0b010), 10_000_000)),
         (r#"{"timeout": {"node": ["n1", "n2"]}}"#, Action::Timeout(Target::Nodes(0b011))),
-        (r#"{"drop": {}}"#, Action::Intercept(MATCH_ALL_MESSAGES, Interference::Drop)),
+        (r#"{"drop": {}}"#, Action::Intercept(MATCH_ALL_MESSAGES.into(), Interference::Drop)),
         (
             r#"{"hold": {"kind": "append_entries", "from": "n1", "to": ["n2", "n3"], "term": 4, "nth": 2}}"#,
             Action::Intercept(
@@ -85,7 +88,8 @@ fn actions_parse_both_as_scheduled_and_as_random_faults() {
                     to: 0b110,
                     term: Some(4),
                     nth: Some(2),
-                },
+                }
+                .into(),
                 Interference::Hold,
             ),
         ),
@@ -116,21 +120,21 @@ fn message_filter_can_select_by_node_role_and_nth_match() {
     assert_actions_parse(&[
         (
             r#"{"drop": {"kind": "append_entries", "from": "leader", "nth": 2}}"#,
-            Action::Traffic(TrafficAction::Intercept(second_append_from_leader, Interference::Drop)),
+            Action::Intercept(second_append_from_leader, Interference::Drop),
         ),
         (
             r#"{"delay": {"to": "n2", "from_nth": 5, "takes": "1ms"}}"#,
-            Action::Traffic(TrafficAction::Intercept(fifth_message_onward, Interference::Delay(MS))),
+            Action::Intercept(fifth_message_onward, Interference::Delay(MS)),
         ),
-        (r#"{"hold": {"from": "all"}}"#, Action::Intercept(MATCH_ALL_MESSAGES, Interference::Hold)),
-        (r#"{"partition": {"groups": "halves"}}"#, Action::Traffic(TrafficAction::Halve)),
+        (r#"{"hold": {"from": "all"}}"#, Action::Intercept(MATCH_ALL_MESSAGES.into(), Interference::Hold)),
+        (r#"{"partition": {"groups": "halves"}}"#, Action::Halve),
         (
             r#"{"deliver": {"kind": "append_entries", "from": "leader", "nth": 2}}"#,
-            Action::Traffic(TrafficAction::Deliver(second_append_from_leader)),
+            Action::Deliver(second_append_from_leader),
         ),
-        (r#"{"deliver": {}}"#, Action::Traffic(TrafficAction::Deliver(MessageSelector::default()))),
-        (r#"{"deliver_copy": {}}"#, Action::Traffic(TrafficAction::DeliverCopy(MessageSelector::default()))),
-        (r#"{"heartbeat": {"node": "leader"}}"#, Action::Traffic(TrafficAction::Heartbeat(Target::Leader))),
+        (r#"{"deliver": {}}"#, Action::Deliver(MessageSelector::default())),
+        (r#"{"deliver_copy": {}}"#, Action::DeliverCopy(MessageSelector::default())),
+        (r#"{"heartbeat": {"node": "leader"}}"#, Action::Heartbeat(Target::Leader)),
     ]);
 }
 
@@ -142,14 +146,14 @@ fn actions_for_fully_scripted_scenarios_parse() {
         (
             r#"{"delay": {"kind": "request_vote", "from": "n2", "takes": "30ms"}}"#,
             Action::Intercept(
-                MessageFilter { kind: Some(Kind::RequestVote), from: 0b010, ..MATCH_ALL_MESSAGES },
+                MessageFilter { kind: Some(Kind::RequestVote), from: 0b010, ..MATCH_ALL_MESSAGES }.into(),
                 Interference::Delay(30 * MS),
             ),
         ),
         (
             r#"{"duplicate": {"nth": 3, "takes": "0s"}}"#,
             Action::Intercept(
-                MessageFilter { nth: Some(3), ..MATCH_ALL_MESSAGES },
+                MessageFilter { nth: Some(3), ..MATCH_ALL_MESSAGES }.into(),
                 Interference::Duplicate(0),
             ),
         ),
@@ -166,23 +170,33 @@ fn actions_for_fully_scripted_scenarios_parse() {
 
 #[test]
 fn operator_actions_parse_and_survive_a_round_trip() {
-    use whitewater_scenario::plan::{AdminRequest, LossDetection};
+    use whitewater_scenario::plan::LossDetection;
     use whitewater_scenario::scenario::Scenario;
     let options = [("a".to_owned(), 1), ("b".to_owned(), 7)].into();
-    for (name, arguments, is_beyond_raft, request) in [
-        ("backup", "", false, AdminRequest::Backup),
-        ("wipe", "", false, AdminRequest::Wipe(LossDetection::Required)),
-        ("wipe", "if_detected: true", true, AdminRequest::Wipe(LossDetection::SkipIfMissing)),
-        ("restore", "", false, AdminRequest::Restore(LossDetection::Required)),
-        ("restore", "", true, AdminRequest::Restore(LossDetection::NotRequired)),
-        ("restore", "if_detected: true", false, AdminRequest::Restore(LossDetection::SkipIfMissing)),
-        ("restart", "options: { a: true, b: { one_of: [7, 7] } }", false, AdminRequest::RestartWith(options)),
+    for (name, arguments, is_beyond_raft, action) in [
+        ("backup", "", false, Action::Backup(Target::Leader)),
+        ("wipe", "", false, Action::Wipe(Target::Leader, LossDetection::Required)),
+        ("wipe", "if_detected: true", true, Action::Wipe(Target::Leader, LossDetection::SkipIfMissing)),
+        ("restore", "", false, Action::Restore(Target::Leader, LossDetection::Required)),
+        ("restore", "", true, Action::Restore(Target::Leader, LossDetection::NotRequired)),
+        (
+            "restore",
+            "if_detected: true",
+            false,
+            Action::Restore(Target::Leader, LossDetection::SkipIfMissing),
+        ),
+        (
+            "restart",
+            "options: { a: true, b: { one_of: [7, 7] } }",
+            false,
+            Action::RestartWith(Target::Leader, options),
+        ),
     ] {
         let plan = plan_with_fields(&format!(
             r#"nodes: 3, beyond_raft: {is_beyond_raft},
                timeline: [{{ when: "n1.last > n2.last", do: {{ {name}: {{ node: "leader", {arguments} }} }} }}]"#
         ));
-        assert_eq!(plan.timeline[0].act, Action::Administer(Target::Leader, request));
+        assert_eq!(plan.timeline[0].act, action);
         let text = Scenario::format_plan(&plan, None, "A.");
         assert_eq!(Scenario::parse("a.json", &text).unwrap().plan(1).timeline, plan.timeline, "{text}");
     }
@@ -192,7 +206,7 @@ fn assert_actions_parse(cases: &[(&str, Action)]) {
     for (text, expected) in cases {
         let duration_field =
             if matches!(expected, Action::Swizzle(_) | Action::Flap(..)) { r#", "for": "1s""# } else { "" };
-        let common_fields = format!(r#""nodes": 3, "beyond_raft": {}"#, matches!(expected, Action::Wipe(_)));
+        let common_fields = format!(r#""nodes": 3, "beyond_raft": {}"#, matches!(expected, Action::Wipe(..)));
         let plan = plan_with_fields(&format!(
             r#"{common_fields}, "timeline": [{{"at": "1s", "do": {text}{duration_field}}}]"#
         ));
@@ -245,19 +259,19 @@ fn network_traffic_actions_survive_serialization_round_trip() {
     let mut late_message_fault = LateMessagePlan::default();
     (late_message_fault.kind, late_message_fault.to) = (Some(Kind::Other), Target::Leader);
     (late_message_fault.takes, late_message_fault.isolate) = (Some(9 * MS), Some(Endpoint::Receiver));
-    for (text, traffic_action) in [
-        (r#"{"straggle": {}}"#, TrafficAction::Straggle(LateMessagePlan::default())),
+    for (text, action) in [
+        (r#"{"straggle": {}}"#, Action::Straggle(LateMessagePlan::default())),
         (
             r#"{"straggle": {"kind": "other", "to": "leader", "takes": "9ms", "isolate": "receiver"}}"#,
-            TrafficAction::Straggle(late_message_fault),
+            Action::Straggle(late_message_fault),
         ),
-        (r#"{"cut_quorum": {"node": "leader"}}"#, TrafficAction::CutQuorum(Target::Leader)),
-        (r#""quiet""#, TrafficAction::Quiet),
+        (r#"{"cut_quorum": {"node": "leader"}}"#, Action::CutQuorum(Target::Leader)),
+        (r#""quiet""#, Action::Quiet),
     ] {
         let plan = plan_with_fields(&format!(
             r#""nodes": 3, "timeline": [{{"at": "1s", "do": {text}, "for": "1s"}}]"#
         ));
-        assert_eq!(plan.timeline[0].act, Action::Traffic(traffic_action));
+        assert_eq!(plan.timeline[0].act, action);
         let serialized_plan = Scenario::format_plan(&plan, None, "b");
         assert_eq!(Scenario::parse("a.json", &serialized_plan).unwrap().plan(1).timeline, plan.timeline);
     }
@@ -266,7 +280,7 @@ fn network_traffic_actions_survive_serialization_round_trip() {
 #[test]
 fn election_after_a_rare_event_survives_serialization_round_trip() {
     let plan = plan_with_fields(r#""nodes": 3, "timeline": [{"at": "1s", "do": "elect_after_rare_event"}]"#);
-    assert_eq!(plan.timeline[0].act, Action::Traffic(TrafficAction::ElectAfterRareEvent));
+    assert_eq!(plan.timeline[0].act, Action::ElectAfterRareEvent);
     let serialized_plan = Scenario::format_plan(&plan, None, "b");
     assert_eq!(Scenario::parse("a.json", &serialized_plan).unwrap().plan(1).timeline, plan.timeline);
 }

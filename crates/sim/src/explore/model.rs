@@ -75,7 +75,7 @@ pub(super) fn exploration_plan(plan: &Plan) -> Plan {
         chaos: Vec::new(),
         measures: Vec::new(),
         expect: Vec::new(),
-        timeline: vec![timeline_entry_at(0, Action::Intercept(ALL_MESSAGES, Interference::Hold))],
+        timeline: vec![timeline_entry_at(0, Action::Intercept(ALL_MESSAGES.into(), Interference::Hold))],
         run_for: MILLISECOND,
         free: false,
         drawn: Vec::new(),

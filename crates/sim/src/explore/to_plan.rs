@@ -7,7 +7,7 @@ use crate::explore::model::{
 };
 use crate::explore::{Choice, EventTarget, ExploreEvent};
 use crate::replica::System;
-use whitewater_scenario::plan::{Action, MessageFilter, MessageSelector, Plan, Target, TrafficAction};
+use whitewater_scenario::plan::{Action, MessageFilter, MessageSelector, Plan, Target};
 
 /// Converts a schedule to a scenario with the explorer's environment. The last event is not
 /// executed, because it may hang an external program.
@@ -68,10 +68,10 @@ fn actions_for_choice<S: System>(
     let target = Target::node(node);
     let action = match event {
         ExploreEvent::Timeout(_) => Action::Timeout(target),
-        ExploreEvent::Heartbeat(_) => Action::Traffic(TrafficAction::Heartbeat(target)),
+        ExploreEvent::Heartbeat(_) => Action::Heartbeat(target),
         ExploreEvent::Request(_) => Action::Ask(target, SCRIPTED_CLIENT_ID, SCRIPTED_WRITE),
-        ExploreEvent::Arrives(_) => Action::Traffic(TrafficAction::Deliver(message_selector)),
-        ExploreEvent::CopyArrives(_) => Action::Traffic(TrafficAction::DeliverCopy(message_selector)),
+        ExploreEvent::Arrives(_) => Action::Deliver(message_selector),
+        ExploreEvent::CopyArrives(_) => Action::DeliverCopy(message_selector),
         ExploreEvent::Crash(_) => Action::Crash(target),
         ExploreEvent::Restart(_) => Action::Restart(target),
     };

@@ -15,8 +15,7 @@ use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::operation::Operation;
 use whitewater_check::types::{Command, Nanos, NodeId, Term};
 use whitewater_scenario::plan::{
-    Action, AdminRequest, Interference, MessageFilter, ScriptedRequest, Target, TimelineEntry, TrafficAction,
-    Trigger,
+    Action, Interference, MessageFilter, ScriptedRequest, Target, TimelineEntry, Trigger,
 };
 
 /// The actions that reproduce a run without random draws.
@@ -94,8 +93,9 @@ impl ActionLog {
         if is_intercepted || info.kind == Kind::Other || info.term == 0 {
             return;
         }
-        let mut log_message_fault =
-            |interference| self.messages.push(timeline_entry_at(0, Action::Intercept(filter, interference)));
+        let mut log_message_fault = |interference| {
+            self.messages.push(timeline_entry_at(0, Action::Intercept(filter.into(), interference)))
+        };
         match outcome {
             // No action is needed: the logged partition that cut the link reproduces the loss.
             SendOutcome::Cut => {}
@@ -119,17 +119,17 @@ impl ActionLog {
                 continue;
             }
             // A throttle without a duration outlasts the other faults.
-            if timeline_entry.lasts.is_none()
-                && matches!(timeline_entry.act, Action::Traffic(TrafficAction::Throttle(_)))
-            {
+            if timeline_entry.lasts.is_none() && matches!(timeline_entry.act, Action::Throttle(_)) {
                 continue;
             }
             let is_crash = matches!(
                 timeline_entry.act,
                 Action::Crash(_)
                     | Action::CrashAfterEffects(..)
-                    | Action::Traffic(TrafficAction::Stop(_) | TrafficAction::Kill(_))
-                    | Action::Administer(_, AdminRequest::Wipe(_) | AdminRequest::Restore(_))
+                    | Action::Stop(_)
+                    | Action::Kill(_)
+                    | Action::Wipe(..)
+                    | Action::Restore(..)
             );
             timeline_entry.lasts = (timeline_entry.act.can_end() && !is_crash).then(|| (now - time).max(1));
         }

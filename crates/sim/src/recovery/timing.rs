@@ -7,7 +7,7 @@ use crate::recovery::Recovery;
 use crate::view::ClusterView;
 use whitewater_check::observe::Observe;
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::plan::{Action, Plan, TrafficAction};
+use whitewater_scenario::plan::{Action, Plan};
 use whitewater_scenario::text::{format_duration, nodes_in_mask};
 
 /// An election and a commit each need a round trip, and both must fit into one timeout.
@@ -18,14 +18,8 @@ const GOOD_LATENCIES_PER_TIMEOUT: Nanos = 20;
 
 /// Returns false for most plans, which need no control run whatever happens.
 pub(crate) fn may_need_control(plan: &Plan) -> bool {
-    let is_filter_or_drift = |action: &Action| {
-        matches!(
-            action,
-            Action::Drift(..)
-                | Action::Intercept(..)
-                | Action::Traffic(TrafficAction::Intercept(..) | TrafficAction::Straggle(_))
-        )
-    };
+    let is_filter_or_drift =
+        |action: &Action| matches!(action, Action::Drift(..) | Action::Intercept(..) | Action::Straggle(_));
     let links = plan.network.links.iter().map(|(_, _, link)| link).chain([&plan.network.all]);
     let latency = links.map(|link| link.latency.median()).max().unwrap_or(0);
     let round_trip = latency.saturating_mul(2).saturating_add(plan.disk.sync.median());

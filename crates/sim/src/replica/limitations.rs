@@ -1,6 +1,6 @@
 //! What an unfinished Raft declares that it cannot do, and which plans that rules out.
 
-use whitewater_scenario::plan::{Action, AdminRequest, MEMBERS_OPTION, Plan, TrafficAction};
+use whitewater_scenario::plan::{Action, AdminRequest, MEMBERS_OPTION, Plan};
 
 /// A part of basic Raft that a system lacks; see [`System::limitations`](super::System::limitations).
 #[non_exhaustive]
@@ -56,12 +56,7 @@ impl Limitation {
 }
 
 pub(crate) fn stops_node(action: &Action) -> bool {
-    matches!(
-        action,
-        Action::Crash(_)
-            | Action::CrashAfterEffects(..)
-            | Action::Traffic(TrafficAction::Stop(_) | TrafficAction::Kill(_))
-    )
+    matches!(action, Action::Crash(_) | Action::CrashAfterEffects(..) | Action::Stop(_) | Action::Kill(_))
 }
 
 /// Returns true if the action restarts a node, or acts on its disk.
@@ -73,16 +68,11 @@ pub(crate) fn needs_disk(action: &Action) -> bool {
             | Action::FailDisk(_)
             | Action::FillDisk(_)
             | Action::Damage(_)
-            | Action::Wipe(_)
-            | Action::Traffic(TrafficAction::SlowDisk(..))
-            | Action::Administer(
-                _,
-                AdminRequest::ReplaceDisk
-                    | AdminRequest::SwapDisk
-                    | AdminRequest::Backup
-                    | AdminRequest::Restore(_)
-                    | AdminRequest::Wipe(_)
-                    | AdminRequest::RestartWith(_)
-            )
+            | Action::Wipe(..)
+            | Action::SlowDisk(..)
+            | Action::Backup(_)
+            | Action::Restore(..)
+            | Action::RestartWith(..)
+            | Action::Administer(_, AdminRequest::ReplaceDisk | AdminRequest::SwapDisk)
     )
 }

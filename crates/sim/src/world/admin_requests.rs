@@ -14,7 +14,6 @@ use crate::world::World;
 use crate::world::faults::FollowUp;
 use crate::world::faults::applied::Applied;
 use crate::world::faults::lifetime;
-use crate::world::faults::operator::is_operator_action;
 use crate::world::scene::ClusterState;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
@@ -78,12 +77,6 @@ impl<S: System> World<S> {
                     world.receive(node, InboxEvent::TakeSnapshot);
                 }
             }),
-            AdminRequest::Backup => {
-                self.for_each_node(nodes, |world, node| world.environment.take_backup(node))
-            }
-            AdminRequest::Wipe(_) => applied = self.destroy_state(nodes, Self::wipe_disk),
-            AdminRequest::Restore(_) => applied = self.destroy_state(nodes, Self::restore_backup),
-            AdminRequest::RestartWith(options) => self.restart_with_options(nodes, options)?,
         }
         Some(applied)
     }
@@ -182,13 +175,13 @@ impl<S: System> World<S> {
 
     /// Explains why an admin request could not be sent. Returns `None` if `action` is of another kind.
     pub(crate) fn admin_request_blocked_reason(&self, action: &Action, key: Key) -> Option<&'static str> {
-        let Action::Administer(recipient, request) = action else { return None };
-        if is_operator_action(action) {
+        if action.is_operator_action() {
             // With suitable targets, only a restart with options can fail.
-            let reason = self.select_operator_targets(action, *recipient, key).err();
+            let reason = self.select_operator_targets(action, action.target()?, key).err();
             return reason
                 .or(Some("the system rejects these options together with those of earlier restarts"));
         }
+        let Action::Administer(recipient, request) = action else { return None };
         Some(match self.select_nodes(*recipient, key) {
             None => "no node could take the request",
             Some(_) if !self.admin_targets_exist(action) => "no node matched the role that it names",

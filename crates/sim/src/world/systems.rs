@@ -88,7 +88,7 @@ impl<S: System> NodeSystems<S> {
     /// only together with those of another restart are found when the restart is due.
     fn validate_restart_options(&self, plan: &Plan) -> Result<(), Unsupported> {
         for (action, location) in located_actions(plan) {
-            let Action::Administer(target, AdminRequest::RestartWith(options)) = action else { continue };
+            let Action::RestartWith(target, options) = action else { continue };
             let mut nodes: Vec<NodeId> = (0..plan.nodes).map(NodeId).collect();
             nodes.retain(|node| !matches!(target, Target::Nodes(mask) if mask & node.bit() == 0));
             // Usually all nodes have the same options, and one check is enough.
@@ -224,11 +224,8 @@ fn missing_ability_error(system_name: &str, ability: Ability, required_by: &Acti
 #[expect(clippy::wildcard_enum_match_arm, reason = "other actions destroy no state")]
 pub(crate) fn detection_for(action: &Action) -> Option<(Ability, LossDetection)> {
     match action {
-        Action::Wipe(_) => Some((Ability::DetectsEmptyDisk, LossDetection::NotRequired)),
-        Action::Administer(_, AdminRequest::Wipe(detection)) => Some((Ability::DetectsEmptyDisk, *detection)),
-        Action::Administer(_, AdminRequest::Restore(detection)) => {
-            Some((Ability::DetectsOutdatedDisk, *detection))
-        }
+        Action::Wipe(_, detection) => Some((Ability::DetectsEmptyDisk, *detection)),
+        Action::Restore(_, detection) => Some((Ability::DetectsOutdatedDisk, *detection)),
         _ => None,
     }
 }
@@ -267,18 +264,18 @@ fn validate_members_option(plan: &Plan) -> Option<String> {
 /// The optional Raft features that the plan's actions need, each with the action's location in the
 /// scenario. Actions that swarm testing disabled for this seed count too, so that all seeds of a
 /// scenario have the same requirements.
-#[expect(clippy::wildcard_enum_match_arm, reason = "decoded actions have no other orders")]
 fn required_abilities(plan: &Plan) -> impl Iterator<Item = (Ability, ActionLocation)> {
     let ability_for = |action: &Action| {
-        let Action::Administer(_, request) = action else { return None };
+        let Action::Administer(_, request) = action else {
+            let (ability, detection) = detection_for(action)?;
+            return (detection == LossDetection::Required).then_some(ability);
+        };
         match request {
             AdminRequest::Transfer(_) => Some(Ability::Transfer),
             AdminRequest::Members(_) | AdminRequest::ReplaceDisk | AdminRequest::SwapDisk => {
                 Some(Ability::Members)
             }
             AdminRequest::Snapshot => Some(Ability::Snapshots),
-            _ => detection_for(action)
-                .and_then(|(ability, detection)| (detection == LossDetection::Required).then_some(ability)),
         }
     };
     located_actions(plan).filter_map(move |(action, location)| Some((ability_for(action)?, location)))

@@ -6,7 +6,7 @@ use crate::outcomes::acts_in;
 use crate::run::Run;
 use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::plan::{Action, Interference, Nth, Target, TimelineEntry, TrafficAction, Trigger};
+use whitewater_scenario::plan::{Action, Interference, Nth, Target, TimelineEntry, Trigger};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
 pub(crate) fn check(run: &Run) -> Result<(), Finding> {
@@ -25,12 +25,13 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         // An operator leaves out the nodes on which the action is not possible.
         if let Some(hit) = own_action.and_then(|position| logged[position].0.act.target())
             && !matches!(action, Action::Administer(..))
+            && !action.is_operator_action()
             && run.names_of(index).is_none()
         {
             check_target(run, action.target(), &records[..=position], mask_of(hit))?;
             // A fault of links may wait for its peer.
             if let (Trigger::At(due), Some(Target::Nodes(_) | Target::All)) = (&entry.due, action.target())
-                && !matches!(action, Action::Traffic(_))
+                && !matches!(action, Action::Links(_) | Action::Throttle(_) | Action::CutQuorum(_))
             {
                 require!(record.time == *due, "a fault of named nodes is late", "entry {}", record.a);
             }
@@ -155,10 +156,7 @@ fn effect_in_trace(records: &[Record], action: &Action, own: &[Fault], others: &
         }
         // The node's crash may be what this action has waited for.
         _ if action.target() == Some(Target::Crashed) || follows(RecordKind::Halted) => None,
-        Action::Crash(_)
-        | Action::Traffic(TrafficAction::Kill(_))
-        | Action::Pause(_)
-        | Action::StallDisk(_) => {
+        Action::Crash(_) | Action::Kill(_) | Action::Pause(_) | Action::StallDisk(_) => {
             let is_covered = |fault: &Fault| {
                 others.iter().any(|other| {
                     (other.node, other.effect) == (fault.node, fault.effect)

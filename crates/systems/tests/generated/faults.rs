@@ -8,7 +8,7 @@ use crate::run::Run;
 use std::collections::BTreeMap;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::plan::{Action, Interference, Nth, TrafficAction};
+use whitewater_scenario::plan::{Action, Interference, Nth};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
 const ENDS_EARLY: &str = "a fault is not in effect";
@@ -146,9 +146,10 @@ struct Messages {
 
 impl Messages {
     fn new(run: &Run) -> Self {
-        let has_deliveries = run.action_log().iter().any(|logged| {
-            matches!(logged.act, Action::Traffic(TrafficAction::Deliver(_) | TrafficAction::DeliverCopy(_)))
-        });
+        let has_deliveries = run
+            .action_log()
+            .iter()
+            .any(|logged| matches!(logged.act, Action::Deliver(_) | Action::DeliverCopy(_)));
         Self {
             earliest_arrivals: BTreeMap::new(),
             has_deliveries,

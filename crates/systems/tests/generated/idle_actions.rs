@@ -3,7 +3,7 @@
 use crate::Finding;
 use crate::generator::runner_for;
 use crate::run::Run;
-use whitewater_scenario::plan::{Action, TimelineEntry, TrafficAction, Trigger};
+use whitewater_scenario::plan::{Action, TimelineEntry, Trigger};
 use whitewater_sim::internal::NoEffect;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::{Record, RecordKind, TraceRetention};
@@ -35,7 +35,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         // A node that ignores a timeout still restarts its timer. `outcomes` checks that it did no more.
         report.no_effect.is_some_and(|reason| reason != NoEffect::NoElection)
             // A request reaches its node, even if it asks for nothing new.
-            && !matches!(entry.act, Action::Administer(..))
+            && !matches!(entry.act, Action::Administer(..)) && !entry.act.is_operator_action()
             && !(sizes_follow_sessions && matches!(entry.act, Action::Request(..) | Action::Ask(..)))
             && report.waited_since.is_none()
             && matches!(entry.due, Trigger::At(_))
@@ -67,9 +67,9 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
                 | Action::Clog(..)
                 | Action::Flap(..)
                 | Action::Swizzle(_)
-                | Action::Traffic(
-                    TrafficAction::Links(_) | TrafficAction::Partition(_) | TrafficAction::CutQuorum(_)
-                )
+                | Action::Links(_)
+                | Action::PartitionByRole(_)
+                | Action::CutQuorum(_)
         );
     let is_own = |record: &Record| record.what == RecordKind::Act && record.a as usize == index + 1;
     let mut later = run.verdict.trace.iter().skip_while(|record| !is_own(record));

@@ -9,8 +9,7 @@ use whitewater_check::types::Nanos;
 use whitewater_scenario::plan::ClientMessage::{Reply, Request};
 use whitewater_scenario::plan::MessageStage::{Delivered, Sent};
 use whitewater_scenario::plan::{
-    Action, Endpoint, Interference, MessageSelector, MessageStage, MessageTrigger, Nth, Target,
-    TrafficAction, Trigger,
+    Action, Endpoint, Interference, MessageSelector, MessageStage, MessageTrigger, Nth, Target, Trigger,
 };
 use whitewater_sim::internal::SeenMessage;
 use whitewater_sim::trace::{Record, RecordKind};
@@ -69,9 +68,7 @@ fn ran_at(records: &[Record], index: usize) -> Option<Nanos> {
 pub(crate) fn check_waiting_deliveries(run: &Run) -> Result<(), Finding> {
     let records = run.scenario_records();
     for (index, entry) in run.plan.timeline.iter().enumerate() {
-        let Action::Traffic(TrafficAction::Deliver(selector) | TrafficAction::DeliverCopy(selector)) =
-            &entry.act
-        else {
+        let (Action::Deliver(selector) | Action::DeliverCopy(selector)) = &entry.act else {
             continue;
         };
         let Some(since) = run.details.periods.actions.timeline[index].waited_since else { continue };

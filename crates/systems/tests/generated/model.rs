@@ -8,7 +8,7 @@ use crate::run::Run;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::{
     Action, AdminRequest, ClientMessage, Direction, Interference, LinkEffect, MessageSelector, Nth, Target,
-    TimelineEntry, TrafficAction, Trigger,
+    TimelineEntry, Trigger,
 };
 use whitewater_sim::trace::{DiskState, RecordKind};
 
@@ -127,11 +127,8 @@ fn control_start(run: &Run) -> Option<Nanos> {
 
 pub(crate) fn effect_of(action: &Action) -> Option<Effect> {
     Some(match action {
-        Action::Crash(_)
-        | Action::Wipe(_)
-        | Action::Traffic(TrafficAction::Kill(_))
-        | Action::Administer(_, AdminRequest::Wipe(_) | AdminRequest::Restore(_)) => Effect::Down,
-        Action::CrashAfterEffects(..) | Action::Traffic(TrafficAction::Stop(_)) => Effect::GoingDown,
+        Action::Crash(_) | Action::Wipe(..) | Action::Kill(_) | Action::Restore(..) => Effect::Down,
+        Action::CrashAfterEffects(..) | Action::Stop(_) => Effect::GoingDown,
         Action::Pause(_) => Effect::Paused,
         Action::StallDisk(_) => Effect::Disk(DiskState::Stalled),
         Action::FailDisk(_) => Effect::Disk(DiskState::Failing),
@@ -141,19 +138,19 @@ pub(crate) fn effect_of(action: &Action) -> Option<Effect> {
         | Action::Partition(_)
         | Action::Bridge(_)
         | Action::Ring
-        | Action::Traffic(TrafficAction::Halve | TrafficAction::Partition(_) | TrafficAction::CutQuorum(_)) => {
-            Effect::Cut
-        }
+        | Action::Halve
+        | Action::PartitionByRole(_)
+        | Action::CutQuorum(_) => Effect::Cut,
         Action::Clog(..) => Effect::Clogged,
-        Action::Intercept(_, interference) | Action::Traffic(TrafficAction::Intercept(_, interference)) => {
+        Action::Intercept(_, interference) => {
             let selector = action.message_selector()?;
             selector.client.map_or(Effect::Filter(selector, *interference), |message| {
                 Effect::ClientFilter(message, selector.nth, *interference)
             })
         }
-        Action::Traffic(TrafficAction::Straggle(_)) => Effect::Straggle,
-        Action::Traffic(TrafficAction::SlowDisk(_, latency)) => Effect::SlowDisk(latency.sample(0)),
-        Action::Traffic(TrafficAction::Links(links)) => match &links.effect {
+        Action::Straggle(_) => Effect::Straggle,
+        Action::SlowDisk(_, latency) => Effect::SlowDisk(latency.sample(0)),
+        Action::Links(links) => match &links.effect {
             LinkEffect::Cut => Effect::Cut,
             LinkEffect::Slow(slowdown) => Effect::SlowLink(slowdown.latency.sample(0)),
             // Its cuts are logged one by one.
@@ -164,13 +161,12 @@ pub(crate) fn effect_of(action: &Action) -> Option<Effect> {
 }
 
 pub(crate) fn repairs(action: &Action, effect: Effect) -> bool {
-    use AdminRequest::{RestartWith, SwapDisk};
     matches!(
         (action, effect),
         (
-            Action::Restart(_) | Action::Administer(_, RestartWith(_) | SwapDisk),
+            Action::Restart(_) | Action::RestartWith(..) | Action::Administer(_, AdminRequest::SwapDisk),
             Effect::Down | Effect::GoingDown
-        ) | (Action::Administer(_, SwapDisk), Effect::Disk(_))
+        ) | (Action::Administer(_, AdminRequest::SwapDisk), Effect::Disk(_))
             | (Action::Resume(_), Effect::Paused)
             | (Action::Heal, Effect::Cut)
             | (
@@ -194,7 +190,7 @@ fn hits(action: &Action, node_count: u8, from: NodeId, to: NodeId) -> bool {
         Action::Isolate(nodes, direction) | Action::Clog(nodes, direction) => {
             is_between(*nodes, Target::All, *direction)
         }
-        Action::Traffic(TrafficAction::Links(links)) => is_between(links.node, links.peer, links.direction),
+        Action::Links(links) => is_between(links.node, links.peer, links.direction),
         Action::Partition(groups) => {
             groups.iter().any(|group| (group & from.bit() == 0) != (group & to.bit() == 0))
         }
@@ -205,7 +201,7 @@ fn hits(action: &Action, node_count: u8, from: NodeId, to: NodeId) -> bool {
         Action::Ring if node_count == 3 => from.0.abs_diff(to.0) == 2,
         // Nearer neighbours already make a majority.
         Action::Ring => 2 * distance(from.0, to.0).min(distance(to.0, from.0)) > node_count / 2 + 1,
-        Action::Traffic(TrafficAction::Straggle(_)) => true,
+        Action::Straggle(_) => true,
         _ => match action.message_selector() {
             Some(selector) if selector.client.is_some() => has(selector.from, from) && has(selector.to, from),
             Some(selector) => is_between(selector.from, selector.to, Direction::Out),

@@ -48,10 +48,11 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
             );
         }
         // An operator leaves out the nodes on which the action is not possible.
-        if let Some((own, _)) = logged
-            .iter()
-            .find(|(own, owner)| *owner == Some(index) && !matches!(own.act, Action::Administer(..)))
-            && let Some(hit) = own.act.target().map(mask_of)
+        if let Some((own, _)) = logged.iter().find(|(own, owner)| {
+            *owner == Some(index)
+                && !matches!(own.act, Action::Administer(..))
+                && !own.act.is_operator_action()
+        }) && let Some(hit) = own.act.target().map(mask_of)
         {
             let is_right = match names.uses.first() {
                 Some((TargetField::Node, references)) => stands_for(references, hit),

@@ -3,7 +3,7 @@
 use crate::Finding;
 use crate::run::Run;
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::plan::{Action, AdminRequest, TrafficAction};
+use whitewater_scenario::plan::{Action, AdminRequest};
 use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
@@ -139,7 +139,7 @@ impl Entry<'_> {
         let admin_event = AdminEvent::from_record(record);
         match self.action {
             Action::Timeout(_) => record.what == RecordKind::ElectionTimeout,
-            Action::Traffic(TrafficAction::Heartbeat(_)) => record.what == RecordKind::Interval,
+            Action::Heartbeat(_) => record.what == RecordKind::Interval,
             Action::Request(..) | Action::Ask(..) => record.what == RecordKind::Requested,
             Action::Administer(_, AdminRequest::Transfer(_)) => {
                 admin_event == Some(AdminEvent::TransferAsked)
@@ -191,7 +191,7 @@ impl Entry<'_> {
             // The leader's successors get the retries of a change.
             Action::Administer(_, AdminRequest::Members(_)) => own_events.next().is_some() || is_queued(),
             Action::Timeout(_)
-            | Action::Traffic(TrafficAction::Heartbeat(_))
+            | Action::Heartbeat(_)
             | Action::Administer(_, AdminRequest::Transfer(_) | AdminRequest::Snapshot) => {
                 own_events.any(|event| event.time == self.time) || is_queued()
             }
@@ -201,12 +201,10 @@ impl Entry<'_> {
             Action::Administer(_, AdminRequest::ReplaceDisk) => {
                 ever(|what| what == Disk(DiskState::Wiped)) || !self.report.cut_short.is_empty()
             }
-            Action::Wipe(_) | Action::Administer(_, AdminRequest::Wipe(_) | AdminRequest::SwapDisk) => {
+            Action::Wipe(..) | Action::Administer(_, AdminRequest::SwapDisk) => {
                 now(|what| what == Disk(DiskState::Wiped))
             }
-            Action::Administer(_, AdminRequest::RestartWith(_)) => {
-                now(|what| matches!(what, Started | DidNotStart))
-            }
+            Action::RestartWith(..) => now(|what| matches!(what, Started | DidNotStart)),
             Action::Damage(_) => now(|what| what == Disk(DiskState::Damaged)),
             Action::Jump(..) => now(|what| what == ClockRate),
             Action::Drift(..) => ever(|what| what == ClockRate),
@@ -219,9 +217,9 @@ impl Entry<'_> {
             | Action::Bridge(_)
             | Action::Ring
             | Action::Flap(..)
-            | Action::Traffic(
-                TrafficAction::Halve | TrafficAction::Partition(_) | TrafficAction::CutQuorum(_),
-            ) => now(|what| matches!(what, Partitioned(_))),
+            | Action::Halve
+            | Action::PartitionByRole(_)
+            | Action::CutQuorum(_) => now(|what| matches!(what, Partitioned(_))),
             _ => return None,
         })
     }
@@ -258,7 +256,7 @@ impl Entry<'_> {
                 Action::Timeout(_)
                 | Action::Request(..)
                 | Action::Ask(..)
-                | Action::Traffic(TrafficAction::Heartbeat(_))
+                | Action::Heartbeat(_)
                 | Action::Administer(
                     _,
                     AdminRequest::Transfer(_) | AdminRequest::Members(_) | AdminRequest::Snapshot,

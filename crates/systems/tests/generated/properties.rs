@@ -6,7 +6,7 @@ use crate::run::Run;
 use whitewater_check::observe::Role;
 use whitewater_check::property::Property;
 use whitewater_scenario::draws::Chance;
-use whitewater_scenario::plan::{Action, AdminRequest, Interference};
+use whitewater_scenario::plan::{Action, Interference};
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, UselessLeader};
 use whitewater_sim::trace::RecordKind;
 
@@ -22,7 +22,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
     // The other systems, and the timers of the products, depart from figure 2 by design.
     if let Some((departure, at)) = run.details.departures.iter().next() {
         let restart_options = run.plan.actions().flat_map(|action| {
-            let Action::Administer(_, AdminRequest::RestartWith(options)) = action else { return Vec::new() };
+            let Action::RestartWith(_, options) = action else { return Vec::new() };
             options.keys().collect()
         });
         let is_textbook = run.plan.system.name != "noraft"

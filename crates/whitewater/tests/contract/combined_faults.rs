@@ -4,7 +4,7 @@
 use crate::traffic::leads_and_sends;
 use crate::{MS, RECEIVED_RECORD, ScriptedSystem, script_plan, trace_times_ms};
 use whitewater_check::observe::Kind;
-use whitewater_scenario::plan::{Action, Plan, TrafficAction};
+use whitewater_scenario::plan::{Action, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::{RecordKind, TraceRetention};
@@ -40,7 +40,7 @@ fn late_message_fault_is_recorded_with_the_chosen_message_kind_and_delay() {
         r#""timeline": [{"at": "1ms", "do": {"straggle": {"to": "follower"}}, "for": "90ms"}]"#,
     );
     let recorded_actions = run_with_action_log(plan).story.unwrap().acts;
-    let Action::Traffic(TrafficAction::Straggle(late_message_fault)) = recorded_actions[0].act else {
+    let Action::Straggle(late_message_fault) = recorded_actions[0].act else {
         panic!("{recorded_actions:?}")
     };
     assert_eq!((late_message_fault.kind, recorded_actions[0].lasts), (Some(Kind::Other), Some(90 * MS)));

@@ -164,7 +164,7 @@ fn any_delivery_fault() -> impl Strategy<Value = Action> {
             4 => Action::Swizzle(Target::All),
             5 => Action::Flap(target, 20 * MS),
             _ => Action::Intercept(
-                MessageFilter { kind: None, from: sender_mask, to: 7, term: None, nth: None },
+                MessageFilter { kind: None, from: sender_mask, to: 7, term: None, nth: None }.into(),
                 interference,
             ),
         },

@@ -368,7 +368,7 @@ fn a_node_with_a_replaced_disk_returns_in_its_former_role() {
         ))
     );
     assert!(
-        !recorded_actions.iter().any(|timeline_entry| matches!(timeline_entry.act, Action::Wipe(_))),
+        !recorded_actions.iter().any(|timeline_entry| matches!(timeline_entry.act, Action::Wipe(..))),
         "shrinking must keep the guards"
     );
     assert_eq!(

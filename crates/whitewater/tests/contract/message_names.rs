@@ -33,7 +33,7 @@ pub(super) fn sends_configured_message(
 /// Makes n1 send `message` repeatedly. From 50 ms on, the network drops messages of kind `dropped_kind`.
 fn run_sending_message(message: u64, dropped_kind: Option<Kind>) -> Verdict {
     let filter = MessageFilter { kind: dropped_kind, from: u64::MAX, to: u64::MAX, term: None, nth: None };
-    let actions = dropped_kind.map(|_| (50, Action::Intercept(filter, Interference::Drop), None));
+    let actions = dropped_kind.map(|_| (50, Action::Intercept(filter.into(), Interference::Drop), None));
     let mut plan = script_plan(sends_configured_message, actions.as_slice());
     plan.system.options.insert("case".to_owned(), message);
     let settings = Settings { keep: TraceRetention::All, ..Settings::default() };

@@ -4,7 +4,7 @@
 use crate::{NODE_1, SENT_RECORD, ScriptedNode, ScriptedSystem, node_records, script_plan};
 use std::collections::BTreeSet;
 use whitewater_check::types::{Entry, NodeId};
-use whitewater_scenario::plan::{Action, CrashMode};
+use whitewater_scenario::plan::{Action, CrashMode, LossDetection};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::explore::{Bounds, Choice, Granularity};
 use whitewater_sim::replica::Event;
@@ -56,7 +56,7 @@ fn values_in_one_disk_record_survive_a_crash_atomically() {
         (SEPARATE_RECORDS, CrashMode::Nothing, Action::Crash(NODE_1), &[0]),
         (SINGLE_RECORD, CrashMode::Any, Action::Crash(NODE_1), &[0, 3]),
         (SYNC_EACH_VALUE, CrashMode::Nothing, Action::Crash(NODE_1), &[3]),
-        (SYNC_EACH_VALUE, CrashMode::All, Action::Wipe(NODE_1), &[0]),
+        (SYNC_EACH_VALUE, CrashMode::All, Action::Wipe(NODE_1, LossDetection::NotRequired), &[0]),
     ];
     let (mut simulation, settings) =
         (Simulation::<ScriptedSystem>::new(), Settings { keep: TraceRetention::All, ..Settings::default() });

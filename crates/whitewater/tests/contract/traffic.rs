@@ -8,7 +8,7 @@ use crate::{
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::{
-    Action, Direction, Interference, MessageFilter, MessageSelector, Nth, Plan, Target, TrafficAction,
+    Action, Direction, Interference, MessageFilter, MessageSelector, Nth, Plan, Target,
 };
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::Event;
@@ -40,7 +40,7 @@ fn messages_between(from: Target, to: Target, nth: Nth) -> MessageSelector {
 }
 
 fn drop_action(selector: MessageSelector) -> Action {
-    Action::Traffic(TrafficAction::Intercept(selector, Interference::Drop))
+    Action::Intercept(selector, Interference::Drop)
 }
 
 const NODE_2: Target = Target::Nodes(0b010);
@@ -75,26 +75,21 @@ fn delivering_a_copy_of_a_held_message_leaves_the_original_held() {
     let mut first_message = messages_between(Target::All, NODE_2, Nth::Only(1));
     first_message.kind = None;
     let hold_action = Action::Intercept(
-        MessageFilter { kind: None, from: u64::MAX, to: 0b010, term: None, nth: None },
+        MessageFilter { kind: None, from: u64::MAX, to: 0b010, term: None, nth: None }.into(),
         Interference::Hold,
     );
     let verdict = run_script(
         leads_and_sends,
-        &[
-            (5, hold_action),
-            (50, Action::Traffic(TrafficAction::DeliverCopy(first_message))),
-            (60, Action::Traffic(TrafficAction::Deliver(first_message))),
-        ],
+        &[(5, hold_action), (50, Action::DeliverCopy(first_message)), (60, Action::Deliver(first_message))],
     );
     assert_eq!(trace_times_ms(&verdict, 1, RECEIVED_RECORD), [50, 60]);
 }
 
 #[test]
 fn forced_heartbeat_fires_the_nodes_interval_timer_early() {
-    let early_heartbeat_run =
-        run_script(leads_and_sends, &[(7, Action::Traffic(TrafficAction::Heartbeat(NODE_1)))]);
+    let early_heartbeat_run = run_script(leads_and_sends, &[(7, Action::Heartbeat(NODE_1))]);
     assert_eq!(trace_times_ms(&early_heartbeat_run, 1, RECEIVED_RECORD)[..2], [17, 37]);
-    let no_timer_run = run_script(leads_and_sends, &[(7, Action::Traffic(TrafficAction::Heartbeat(NODE_2)))]);
+    let no_timer_run = run_script(leads_and_sends, &[(7, Action::Heartbeat(NODE_2))]);
     assert_eq!(trace_times_ms(&no_timer_run, 1, RECEIVED_RECORD)[..2], [30, 50]);
 }
 
@@ -134,7 +129,7 @@ fn message_drop_fault_can_start_at_the_nth_matching_message() {
 }
 
 fn deliver_action(to: Target, nth: Nth) -> Action {
-    Action::Traffic(TrafficAction::Deliver(messages_between(Target::All, to, nth)))
+    Action::Deliver(messages_between(Target::All, to, nth))
 }
 
 /// The times in milliseconds at which n2 and n3 receive messages, up to 130 ms.
@@ -148,7 +143,7 @@ fn receive_times(actions: &[(u64, Action)]) -> [Vec<u64>; 2] {
 #[test]
 fn held_messages_can_be_delivered_out_of_order() {
     let hold_action = Action::Intercept(
-        MessageFilter { kind: None, from: u64::MAX, to: 0b010, term: None, nth: None },
+        MessageFilter { kind: None, from: u64::MAX, to: 0b010, term: None, nth: None }.into(),
         Interference::Hold,
     );
     let clog_action = Action::Clog(NODE_2, Direction::In);
@@ -185,11 +180,7 @@ fn in_flight_message_can_be_delivered_immediately() {
 fn partition_into_random_halves_differs_between_seeds() {
     let mut partition_masks = Vec::new();
     for seed in 0..20 {
-        let plan = Plan {
-            seed,
-            nodes: 5,
-            ..script_plan(leads_and_sends, &[(50, Action::Traffic(TrafficAction::Halve), Some(100))])
-        };
+        let plan = Plan { seed, nodes: 5, ..script_plan(leads_and_sends, &[(50, Action::Halve, Some(100))]) };
         let settings = Settings { keep: TraceRetention::All, max_events: 100_000, ..Settings::default() };
         let verdict = Simulation::<ScriptedSystem>::new().run(plan, &settings).unwrap();
         let partition_record = verdict

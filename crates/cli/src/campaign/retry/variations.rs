@@ -9,7 +9,7 @@
 use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::mix;
-use whitewater_scenario::plan::{Action, Nth, Plan, TrafficAction, Trigger};
+use whitewater_scenario::plan::{Action, Nth, Plan, Trigger};
 
 const MILLION: u64 = 1_000_000;
 
@@ -73,9 +73,7 @@ fn vary_trigger_count(action: &mut Action, rng: &mut Rng) {
     let shift = [0, 0, 1, 1, 2, -1][rng.next_below(6) as usize];
     if let Action::CrashAfterEffects(_, effect_count) = action {
         *effect_count = effect_count.saturating_add_signed(shift);
-    } else if let Action::Intercept(message_filter, _) = action {
-        message_filter.nth = message_filter.nth.map(|nth| nth.saturating_add_signed(shift).max(1));
-    } else if let Action::Traffic(TrafficAction::Intercept(messages, _)) = action
+    } else if let Action::Intercept(messages, _) = action
         && let Nth::Only(nth) | Nth::From(nth) = &mut messages.nth
     {
         *nth = nth.saturating_add_signed(shift).max(1);

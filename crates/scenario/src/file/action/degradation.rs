@@ -11,7 +11,7 @@ use crate::file::to_json::{
     chance_to_json, distribution_to_json, duration_to_json, json_object, target_to_json,
 };
 use crate::model::action::degradation::{LinkEffect, LinkFault, Slowdown};
-use crate::model::plan::{Action, Direction, Target, TrafficAction};
+use crate::model::plan::{Action, Direction, Target};
 use crate::random::distribution::Distribution;
 use crate::random::draws::Chance;
 use crate::syntax::json::Json;
@@ -77,7 +77,7 @@ pub(crate) struct SlowDiskArgs {
 }
 
 fn link_action(node: TargetSpec, peer: Target, direction: Direction, effect: LinkEffect) -> Action {
-    Action::Traffic(TrafficAction::Links(LinkFault { node: node.0, peer, direction, effect }))
+    Action::Links(LinkFault { node: node.0, peer, direction, effect })
 }
 
 impl IsolateArgs {

@@ -55,13 +55,13 @@ impl LateMessageArgs {
             MessageEndpoint::Sender => action::Endpoint::Sender,
             MessageEndpoint::Receiver => action::Endpoint::Receiver,
         });
-        plan::Action::Traffic(plan::TrafficAction::Straggle(action::LateMessagePlan {
+        plan::Action::Straggle(action::LateMessagePlan {
             kind,
             from,
             to,
             takes: latency,
             isolate: isolated_endpoint,
-        }))
+        })
     }
 }
 

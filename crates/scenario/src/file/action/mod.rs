@@ -283,12 +283,12 @@ impl Action {
             Self::Pause(args) => plan::Action::Pause(args.node.0),
             Self::Resume(args) => plan::Action::Resume(args.node.0),
             Self::Isolate(args) => args.resolve(),
-            Self::Kill(args) => plan::Action::Traffic(plan::TrafficAction::Kill(args.node.0)),
-            Self::Stop(args) => plan::Action::Traffic(plan::TrafficAction::Stop(args.node.0)),
+            Self::Kill(args) => plan::Action::Kill(args.node.0),
+            Self::Stop(args) => plan::Action::Stop(args.node.0),
             Self::SlowLink(args) => args.resolve(sampler, &path),
             Self::SlowDisk(args) => {
                 let latency = args.sync.resolve(sampler, &path.field("sync"));
-                plan::Action::Traffic(plan::TrafficAction::SlowDisk(args.node.0, latency))
+                plan::Action::SlowDisk(args.node.0, latency)
             }
             Self::Partition(partition) => partition.groups.to_action(),
             Self::Bridge(args) => plan::Action::Bridge(args.node.0),
@@ -302,9 +302,9 @@ impl Action {
             Self::FailDisk(args) => plan::Action::FailDisk(args.node.0),
             Self::FillDisk(args) => plan::Action::FillDisk(args.node.0),
             Self::Damage(args) => plan::Action::Damage(args.node.0),
-            Self::Wipe(args) => args.resolve(plan::AdminRequest::Wipe),
-            Self::Backup(args) => plan::Action::Administer(args.node.0, plan::AdminRequest::Backup),
-            Self::Restore(args) => args.resolve(plan::AdminRequest::Restore),
+            Self::Wipe(args) => args.resolve(plan::Action::Wipe),
+            Self::Backup(args) => plan::Action::Backup(args.node.0),
+            Self::Restore(args) => args.resolve(plan::Action::Restore),
             Self::Drift(drift_args) => {
                 let rate = sampler.sample(&path.field("rate"), &drift_args.rate);
                 plan::Action::Drift(drift_args.node.0, rate.to_ppm() as u32)
@@ -318,17 +318,13 @@ impl Action {
             Self::Delay(filter) => filter.resolve(sampler, &path, plan::Interference::Delay),
             Self::Duplicate(filter) => filter.resolve(sampler, &path, plan::Interference::Duplicate),
             Self::Straggle(late_message_args) => late_message_args.resolve(sampler, &path),
-            Self::CutQuorum(args) => plan::Action::Traffic(plan::TrafficAction::CutQuorum(args.node.0)),
-            Self::ElectAfterRareEvent => plan::Action::Traffic(plan::TrafficAction::ElectAfterRareEvent),
-            Self::Quiet => plan::Action::Traffic(plan::TrafficAction::Quiet),
+            Self::CutQuorum(args) => plan::Action::CutQuorum(args.node.0),
+            Self::ElectAfterRareEvent => plan::Action::ElectAfterRareEvent,
+            Self::Quiet => plan::Action::Quiet,
             Self::Release => plan::Action::Release,
-            Self::Deliver(filter) => {
-                plan::Action::Traffic(plan::TrafficAction::Deliver(filter.resolve(sampler, &path)))
-            }
-            Self::DeliverCopy(filter) => {
-                plan::Action::Traffic(plan::TrafficAction::DeliverCopy(filter.resolve(sampler, &path)))
-            }
-            Self::Heartbeat(args) => plan::Action::Traffic(plan::TrafficAction::Heartbeat(args.node.0)),
+            Self::Deliver(filter) => plan::Action::Deliver(filter.resolve(sampler, &path)),
+            Self::DeliverCopy(filter) => plan::Action::DeliverCopy(filter.resolve(sampler, &path)),
+            Self::Heartbeat(args) => plan::Action::Heartbeat(args.node.0),
             Self::Request(request) => request.resolve(sampler, &path),
             Self::Transfer(transfer) => plan::Action::Administer(
                 transfer.recipient(),
@@ -346,6 +342,7 @@ impl Action {
 }
 
 /// Serializes a plan's action in scenario file syntax.
+#[expect(clippy::too_many_lines, reason = "one arm for each action")]
 pub(crate) fn action_to_json(action: &plan::Action) -> Json {
     match action {
         plan::Action::Crash(node) => node_action_to_json("crash", *node, []),
@@ -372,7 +369,10 @@ pub(crate) fn action_to_json(action: &plan::Action) -> Json {
         plan::Action::FailDisk(node) => node_action_to_json("fail_disk", *node, []),
         plan::Action::FillDisk(node) => node_action_to_json("fill_disk", *node, []),
         plan::Action::Damage(node) => node_action_to_json("damage", *node, []),
-        plan::Action::Wipe(node) => node_action_to_json("wipe", *node, []),
+        plan::Action::Wipe(node, detection) => state_loss_to_json("wipe", *node, *detection),
+        plan::Action::Backup(node) => node_action_to_json("backup", *node, []),
+        plan::Action::Restore(node, detection) => state_loss_to_json("restore", *node, *detection),
+        plan::Action::RestartWith(node, options) => restart_to_json(*node, options),
         plan::Action::Drift(node, rate) => node_action_to_json(
             "drift",
             *node,
@@ -382,9 +382,6 @@ pub(crate) fn action_to_json(action: &plan::Action) -> Json {
             node_action_to_json("jump", *node, [("by", duration_to_json(*offset))])
         }
         plan::Action::Timeout(node) => node_action_to_json("timeout", *node, []),
-        plan::Action::Intercept(filter, interference) => {
-            message_fault_to_json(plan::MessageSelector::from(*filter), *interference)
-        }
         plan::Action::Release => Json::string("release"),
         plan::Action::Request(node, 1) => node_action_to_json("request", *node, []),
         plan::Action::Request(node, count) => {
@@ -397,7 +394,34 @@ pub(crate) fn action_to_json(action: &plan::Action) -> Json {
         ),
         plan::Action::Nothing => Json::string("nothing"),
         plan::Action::Administer(node, request) => admin_request_to_json(*node, request),
-        plan::Action::Traffic(traffic_action) => traffic_action_to_json(traffic_action),
+        plan::Action::Halve => {
+            json_object([("partition", json_object([("groups", Json::string(HALVES_KEYWORD))]))])
+        }
+        plan::Action::PartitionByRole(groups) => {
+            let names = |target: &plan::Target| match target_to_json(*target) {
+                Json::List(names) => names,
+                name @ (Json::Scalar(_) | Json::Object(_)) => vec![name],
+            };
+            let groups = json_list(groups.iter().map(|group| json_list(group.iter().flat_map(names))));
+            json_object([("partition", json_object([("groups", groups)]))])
+        }
+        plan::Action::Intercept(selector, interference) => message_fault_to_json(*selector, *interference),
+        plan::Action::Deliver(selector) => json_object([("deliver", selector_to_json(*selector))]),
+        plan::Action::DeliverCopy(selector) => json_object([("deliver_copy", selector_to_json(*selector))]),
+        plan::Action::Heartbeat(node) => node_action_to_json("heartbeat", *node, []),
+        plan::Action::Straggle(late_message_fault) => {
+            late_message::late_message_fault_to_json(late_message_fault)
+        }
+        plan::Action::CutQuorum(node) => node_action_to_json("cut_quorum", *node, []),
+        plan::Action::Throttle(throttle) => throttle::throttle_to_json(throttle),
+        plan::Action::Links(fault) => links_to_json(fault),
+        plan::Action::SlowDisk(node, latency) => {
+            node_action_to_json("slow_disk", *node, [("sync", distribution_to_json(latency))])
+        }
+        plan::Action::Stop(node) => node_action_to_json("stop", *node, []),
+        plan::Action::Kill(node) => node_action_to_json("kill", *node, []),
+        plan::Action::ElectAfterRareEvent => Json::string("elect_after_rare_event"),
+        plan::Action::Quiet => Json::string("quiet"),
     }
 }
 
@@ -410,46 +434,5 @@ fn admin_request_to_json(node: plan::Target, request: &plan::AdminRequest) -> Js
         }
         plan::AdminRequest::Snapshot => node_action_to_json("snapshot", node, []),
         plan::AdminRequest::Members(change) => members::membership_change_to_json(node, change),
-        plan::AdminRequest::Backup => node_action_to_json("backup", node, []),
-        plan::AdminRequest::Restore(detection) => state_loss_to_json("restore", node, *detection),
-        plan::AdminRequest::Wipe(detection) => state_loss_to_json("wipe", node, *detection),
-        plan::AdminRequest::RestartWith(options) => restart_to_json(node, options),
-    }
-}
-
-fn traffic_action_to_json(action: &plan::TrafficAction) -> Json {
-    match action {
-        plan::TrafficAction::Halve => {
-            json_object([("partition", json_object([("groups", Json::string(HALVES_KEYWORD))]))])
-        }
-        plan::TrafficAction::Partition(groups) => {
-            let names = |target: &plan::Target| match target_to_json(*target) {
-                Json::List(names) => names,
-                name @ (Json::Scalar(_) | Json::Object(_)) => vec![name],
-            };
-            let groups = json_list(groups.iter().map(|group| json_list(group.iter().flat_map(names))));
-            json_object([("partition", json_object([("groups", groups)]))])
-        }
-        plan::TrafficAction::Intercept(selector, interference) => {
-            message_fault_to_json(*selector, *interference)
-        }
-        plan::TrafficAction::Deliver(selector) => json_object([("deliver", selector_to_json(*selector))]),
-        plan::TrafficAction::DeliverCopy(selector) => {
-            json_object([("deliver_copy", selector_to_json(*selector))])
-        }
-        plan::TrafficAction::Heartbeat(node) => node_action_to_json("heartbeat", *node, []),
-        plan::TrafficAction::Straggle(late_message_fault) => {
-            late_message::late_message_fault_to_json(late_message_fault)
-        }
-        plan::TrafficAction::CutQuorum(node) => node_action_to_json("cut_quorum", *node, []),
-        plan::TrafficAction::Throttle(throttle) => throttle::throttle_to_json(throttle),
-        plan::TrafficAction::Links(fault) => links_to_json(fault),
-        plan::TrafficAction::SlowDisk(node, latency) => {
-            node_action_to_json("slow_disk", *node, [("sync", distribution_to_json(latency))])
-        }
-        plan::TrafficAction::Stop(node) => node_action_to_json("stop", *node, []),
-        plan::TrafficAction::Kill(node) => node_action_to_json("kill", *node, []),
-        plan::TrafficAction::ElectAfterRareEvent => Json::string("elect_after_rare_event"),
-        plan::TrafficAction::Quiet => Json::string("quiet"),
     }
 }

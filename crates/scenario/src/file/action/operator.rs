@@ -5,7 +5,7 @@ use crate::file::option_value::OptionValue;
 use crate::file::random_value::Sampler;
 use crate::file::target::TargetSpec;
 use crate::file::to_json::number_to_json;
-use crate::model::plan::{Action, AdminRequest, LossDetection, Target};
+use crate::model::plan::{Action, LossDetection, Target};
 use crate::syntax::json::Json;
 use crate::syntax::path::JsonPath;
 use schemars::JsonSchema;
@@ -42,23 +42,23 @@ impl RestartArgs {
         let sample = |(name, value): (&String, &OptionValue)| {
             (name.clone(), sampler.sample(&path.field(name), &value.0))
         };
-        Action::Administer(self.node.0, AdminRequest::RestartWith(options.iter().map(sample).collect()))
+        Action::RestartWith(self.node.0, options.iter().map(sample).collect())
     }
 }
 
 impl StateLossArgs {
     /// Builds the action for a file without `beyond_raft`. See [`allow_undetected_loss`].
-    pub(crate) fn resolve(self, request: fn(LossDetection) -> AdminRequest) -> Action {
+    pub(crate) fn resolve(self, action: fn(Target, LossDetection) -> Action) -> Action {
         let detection = if self.if_detected { LossDetection::SkipIfMissing } else { LossDetection::Required };
-        Action::Administer(self.node.0, request(detection))
+        action(self.node.0, detection)
     }
 }
 
 /// Applies the file's `"beyond_raft": true` to an action, so that it runs on any system.
 pub(crate) fn allow_undetected_loss(action: &mut Action) {
-    if let Action::Administer(target, AdminRequest::Wipe(LossDetection::Required)) = action {
-        *action = Action::Wipe(*target);
-    } else if let Action::Administer(_, AdminRequest::Restore(detection @ LossDetection::Required)) = action {
+    if let Action::Wipe(_, detection) | Action::Restore(_, detection) = action
+        && *detection == LossDetection::Required
+    {
         *detection = LossDetection::NotRequired;
     }
 }

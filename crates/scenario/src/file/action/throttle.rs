@@ -6,7 +6,7 @@ use crate::file::capacity::{object_of_present_fields, rate_to_json};
 use crate::file::random_value::{MaybeRandom, Sampler};
 use crate::file::target::TargetSpec;
 use crate::file::to_json::{json_object, number_to_json, target_to_json};
-use crate::model::plan::{Action, Direction, Target, Throttle, TrafficAction};
+use crate::model::plan::{Action, Direction, Target, Throttle};
 use crate::syntax::json::Json;
 use crate::syntax::path::JsonPath;
 use schemars::JsonSchema;
@@ -33,14 +33,14 @@ pub(crate) struct ThrottleArgs {
 
 impl ThrottleArgs {
     pub(super) fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> Action {
-        Action::Traffic(TrafficAction::Throttle(Throttle {
+        Action::Throttle(Throttle {
             node: self.node.0,
             peer: self.peer.map_or(Target::All, |peer| peer.0),
             direction: resolve_direction(self.one_way),
             link_rate: sampler.sample_field(path, "link_rate", &self.link_rate),
             disk_rate: sampler.sample_field(path, "disk_rate", &self.disk_rate),
             slowdown: sampler.sample_field(path, "slowdown", &self.slowdown),
-        }))
+        })
     }
 }
 

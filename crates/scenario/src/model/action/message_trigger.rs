@@ -2,7 +2,7 @@
 
 use crate::model::action::late_message::Endpoint;
 use crate::model::action::node_names::NodeNames;
-use crate::model::action::traffic::{ClientMessage, MessageSelector};
+use crate::model::action::{ClientMessage, MessageSelector};
 use std::fmt;
 
 /// A point in the life of a message.

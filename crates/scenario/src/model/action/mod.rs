@@ -1,28 +1,27 @@
 //! Actions: the faults, repairs and requests that can be applied to the cluster.
-//!
-//! [`Action::properties`] and [`Action::describe`] each have one match arm per action. Most other
-//! methods of [`Action`] are derived from [`Action::properties`].
 
 pub(crate) mod degradation;
+mod describe;
+mod family;
 mod late_message;
 mod membership_change;
 pub(crate) mod message_trigger;
 pub(crate) mod node_names;
+mod selector;
 mod throttle;
-pub(crate) mod traffic;
 
+pub use family::Family;
 pub use late_message::{Endpoint, LateMessagePlan};
 pub use membership_change::MembershipChange;
+pub use selector::{ClientMessage, MessageFilter, MessageSelector, Nth};
 pub use throttle::Throttle;
-pub use traffic::{MessageSelector, Nth, TrafficAction};
 
-use crate::model::action::node_names::{NodeNames, TargetField};
-use crate::model::action::traffic::describe_message_fault;
-use crate::text::{format_duration, format_rate, node_ranges};
+use crate::model::action::degradation::LinkFault;
+use crate::model::action::node_names::TargetField;
+use crate::random::distribution::Distribution;
 use std::collections::BTreeMap;
-use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::operation::Operation;
-use whitewater_check::types::{Nanos, NodeId, Term};
+use whitewater_check::types::{Nanos, NodeId};
 
 /// A fault, repair or request. Actions are plain data; the simulator applies them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -67,15 +66,22 @@ pub enum Action {
     /// down.
     Damage(Target),
     /// Erases the disks and crashes the nodes. This is outside Raft's fault model.
-    Wipe(Target),
+    Wipe(Target, LossDetection),
+    /// Copies the durable contents of the nodes' disks, replacing their previous backups.
+    Backup(Target),
+    /// Crashes the nodes, and puts their backups in place of their disks.
+    Restore(Target, LossDetection),
+    /// Stops the nodes if they are running, and starts them with these system options changed.
+    RestartWith(Target, BTreeMap<String, u64>),
     /// The target nodes' clocks run at the given rate, in parts per million (1,000,000 is normal speed).
     Drift(Target, u32),
     /// Clocks jump forward by this duration.
     Jump(Target, Nanos),
     /// Election timers fire immediately, regardless of their deadlines.
     Timeout(Target),
-    /// Matching messages that are sent from now on are dropped, held, delayed or duplicated.
-    Intercept(MessageFilter, Interference),
+    /// Matching messages that are sent from now on are dropped, held, delayed or duplicated. Roles are resolved once, when the
+    /// action runs.
+    Intercept(MessageSelector, Interference),
     /// Releases all held messages, and stops every `hold` action from holding new ones.
     Release,
     /// A client sends the given number of writes to each target node, all at once.
@@ -87,9 +93,37 @@ pub enum Action {
     Nothing,
     /// Sends an admin request to these nodes.
     Administer(Target, AdminRequest),
-    /// A network action whose nodes or messages are chosen when it runs, by role (such as the current
-    /// leader) or at random.
-    Traffic(TrafficAction),
+    /// Partitions the cluster into two random halves.
+    Halve,
+    /// Immediately delivers matching messages that are held or in flight. The selector's `nth` counts
+    /// messages in send order. If no message matches yet, the action waits for one.
+    Deliver(MessageSelector),
+    /// Like `Deliver`, but delivers copies and leaves the originals untouched.
+    DeliverCopy(MessageSelector),
+    /// Fires the interval timers of these nodes, so that a leader sends heartbeats.
+    Heartbeat(Target),
+    /// Delays the next message of one type, and drops the retries of that message.
+    Straggle(LateMessagePlan),
+    /// Partitions the target nodes from a majority of the voters. The target nodes can still reach all
+    /// remaining nodes.
+    CutQuorum(Target),
+    /// Suspends the injection of random faults. Random client and admin requests continue.
+    Quiet,
+    /// Partitions the cluster into groups of roles and nodes. Each role adds nodes that are not in a group yet, and the
+    /// remaining nodes form one more group.
+    PartitionByRole(Vec<Vec<Target>>),
+    /// Slows down links or nodes. It has no effect without the scenario's `capacity`.
+    Throttle(Throttle),
+    /// Cuts, flaps or slows down chosen links.
+    Links(LinkFault),
+    /// Makes each fsync of these nodes take this long.
+    SlowDisk(Target, Distribution),
+    /// Shuts processes down gracefully: they refuse clients, hand over leadership if the system does, and exit.
+    Stop(Target),
+    /// Ends processes at once. Their machines stay up, so no write is lost and connections are refused.
+    Kill(Target),
+    /// Tries to make a node that has had a rare event, such as a crash inside a step, the next leader.
+    ElectAfterRareEvent,
 }
 
 /// The admin request of an [`Action::Administer`].
@@ -108,14 +142,6 @@ pub enum AdminRequest {
     /// Restart a node that was removed from the cluster with an empty disk, but only if doing so is
     /// currently safe. This is the middle step of `ReplaceDisk`.
     SwapDisk,
-    /// Copy the durable contents of the node's disk, replacing its previous backup.
-    Backup,
-    /// Crash the node and put its backup in place of its disk.
-    Restore(LossDetection),
-    /// Like [`Action::Wipe`], for a system that detects an empty disk.
-    Wipe(LossDetection),
-    /// Stop the node if it is running, and start it with these system options changed.
-    RestartWith(BTreeMap<String, u64>),
 }
 
 /// Whether an action that destroys durable state needs a system that detects the loss.
@@ -170,35 +196,6 @@ pub enum Interference {
     Duplicate(Nanos),
 }
 
-/// Selects which messages to intercept, among those sent while the interception is active.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct MessageFilter {
-    /// Matches only messages of this type, such as AppendEntries. `None` matches every type.
-    pub kind: Option<Kind>,
-    /// Only messages from the nodes in this bitmask.
-    pub from: u64,
-    /// Only messages to the nodes in this bitmask.
-    pub to: u64,
-    /// Matches only messages of this Raft term. `None` matches every term.
-    pub term: Option<Term>,
-    /// Select only the nth matching message sent after the action ran, counted from 1. `None` selects
-    /// every matching message.
-    pub nth: Option<u32>,
-}
-
-impl MessageFilter {
-    /// Returns true if a message has the filter's sender, receiver, kind and term. The caller counts the
-    /// matching messages to apply `nth`.
-    #[inline]
-    #[must_use]
-    pub fn matches(&self, from: NodeId, to: NodeId, message_info: &MessageInfo) -> bool {
-        self.from & from.bit() != 0
-            && self.to & to.bit() != 0
-            && self.kind.is_none_or(|kind| kind == message_info.kind)
-            && self.term.is_none_or(|term| term == message_info.term)
-    }
-}
-
 /// The direction of the messages that are dropped when a node is isolated, or held back when the node
 /// is clogged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -249,77 +246,6 @@ impl Target {
     }
 }
 
-/// Declares the kinds of faults, each with its name in reports.
-macro_rules! declare_fault_kinds {
-    ($($(#[$about:meta])* $family:ident = $name:literal,)*) => {
-        /// A kind of fault. Swarm testing disables a random subset of the kinds in each run, and campaigns
-        /// count the injected faults by kind.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        pub enum Family {
-            $($(#[$about])* $family,)*
-        }
-
-        impl Family {
-            /// All fault kinds.
-            pub const ALL: [Self; Self::COUNT] = [$(Self::$family,)*];
-
-            /// The number of fault kinds, for sizing arrays indexed by fault kind.
-            pub const COUNT: usize = [$($name,)*].len();
-
-            /// The name of the fault kind in reports, such as `"crash"`.
-            #[must_use]
-            pub fn name(self) -> &'static str {
-                match self {
-                    $(Self::$family => $name,)*
-                }
-            }
-        }
-    };
-}
-
-declare_fault_kinds! {
-    /// Nodes lose power between two simulation steps.
-    Crash = "crash",
-    /// Processes crash partway through handling an event.
-    CrashMidStep = "crash_mid_step",
-    /// Processes are paused.
-    Pause = "pause",
-    /// Nodes are disconnected in both directions.
-    Isolate = "isolate",
-    /// Nodes are disconnected in one direction.
-    OneWay = "one_way",
-    /// The cluster is split into groups.
-    Partition = "partition",
-    /// Two halves of the cluster cannot reach each other, but both can reach one shared node.
-    Bridge = "bridge",
-    /// The network is partitioned so that each node reaches a different majority.
-    Ring = "ring",
-    /// Messages to or from a node are held in flight, and delivered when the fault ends.
-    Clog = "clog",
-    /// The messages of several nodes are held back, node by node, and released in a different order.
-    Swizzle = "swizzle",
-    /// Nodes are repeatedly isolated and reconnected.
-    Flap = "flap",
-    /// Disks are stalled.
-    StallDisk = "stall_disk",
-    /// Disks fail.
-    FailDisk = "fail_disk",
-    /// Disks are full.
-    FillDisk = "fill_disk",
-    /// Durable records are corrupted.
-    Damage = "damage",
-    /// Disks are wiped.
-    Wipe = "wipe",
-    /// Clocks run fast or slow.
-    Drift = "drift",
-    /// Clocks jump forward.
-    Jump = "jump",
-    /// Election timers fire early.
-    Timeout = "timeout",
-    /// Single messages are dropped, held, delayed or duplicated.
-    Intercept = "intercept",
-}
-
 /// An action's fault kind, whether the action can be undone, and its target nodes.
 struct ActionProperties<'a> {
     /// The kind of fault, or `None` if the action is not a fault.
@@ -357,7 +283,7 @@ impl Action {
             Self::Isolate(target, Direction::In | Direction::Out) => {
                 undoable_fault(Family::OneWay, Some(target))
             }
-            Self::Partition(_) | Self::Traffic(TrafficAction::Halve | TrafficAction::Partition(_)) => {
+            Self::Partition(_) | Self::Halve | Self::PartitionByRole(_) => {
                 undoable_fault(Family::Partition, None)
             }
             Self::Bridge(target) => undoable_fault(Family::Bridge, Some(target)),
@@ -369,49 +295,28 @@ impl Action {
             Self::FailDisk(target) => undoable_fault(Family::FailDisk, Some(target)),
             Self::FillDisk(target) => undoable_fault(Family::FillDisk, Some(target)),
             Self::Damage(target) => instant_fault(Family::Damage, Some(target)),
-            Self::Wipe(target) => instant_fault(Family::Wipe, Some(target)),
-            Self::Administer(target, AdminRequest::Wipe(_) | AdminRequest::Restore(_)) => {
-                undoable_fault(Family::Wipe, Some(target))
-            }
-            Self::Administer(target, AdminRequest::RestartWith(_)) => {
-                instant_fault(Family::Crash, Some(target))
-            }
+            Self::Wipe(target, LossDetection::NotRequired) => instant_fault(Family::Wipe, Some(target)),
+            Self::Wipe(target, _) | Self::Restore(target, _) => undoable_fault(Family::Wipe, Some(target)),
+            Self::RestartWith(target, _) => instant_fault(Family::Crash, Some(target)),
             Self::Drift(target, _) => undoable_fault(Family::Drift, Some(target)),
             Self::Jump(target, _) => instant_fault(Family::Jump, Some(target)),
             Self::Timeout(target) => instant_fault(Family::Timeout, Some(target)),
-            Self::Intercept(..)
-            | Self::Traffic(TrafficAction::Intercept(..) | TrafficAction::Straggle(_)) => {
-                undoable_fault(Family::Intercept, None)
-            }
-            Self::Traffic(TrafficAction::CutQuorum(target)) => {
-                undoable_fault(Family::Partition, Some(target))
-            }
-            Self::Traffic(TrafficAction::Throttle(throttle)) => {
-                undoable_fault(Family::Clog, Some(&mut throttle.node))
-            }
-            Self::Traffic(TrafficAction::Links(fault)) => {
-                undoable_fault(fault.family(), Some(&mut fault.node))
-            }
-            Self::Traffic(TrafficAction::SlowDisk(target, _)) => {
-                undoable_fault(Family::StallDisk, Some(target))
-            }
-            Self::Traffic(TrafficAction::Stop(target) | TrafficAction::Kill(target)) => {
-                undoable_fault(Family::Crash, Some(target))
-            }
-            Self::Traffic(TrafficAction::Quiet) => {
-                ActionProperties { can_be_undone: true, ..non_fault_action(None) }
-            }
+            Self::Intercept(..) | Self::Straggle(_) => undoable_fault(Family::Intercept, None),
+            Self::DeliverCopy(_) => instant_fault(Family::Intercept, None),
+            Self::CutQuorum(target) => undoable_fault(Family::Partition, Some(target)),
+            Self::Throttle(throttle) => undoable_fault(Family::Clog, Some(&mut throttle.node)),
+            Self::Links(fault) => undoable_fault(fault.family(), Some(&mut fault.node)),
+            Self::SlowDisk(target, _) => undoable_fault(Family::StallDisk, Some(target)),
+            Self::Stop(target) | Self::Kill(target) => undoable_fault(Family::Crash, Some(target)),
+            Self::Quiet => ActionProperties { can_be_undone: true, ..non_fault_action(None) },
             Self::Restart(target)
             | Self::Resume(target)
+            | Self::Backup(target)
+            | Self::Heartbeat(target)
             | Self::Request(target, _)
             | Self::Ask(target, ..)
             | Self::Administer(target, _) => non_fault_action(Some(target)),
-            Self::Traffic(TrafficAction::DeliverCopy(_)) => instant_fault(Family::Intercept, None),
-            Self::Traffic(TrafficAction::Heartbeat(target)) => non_fault_action(Some(target)),
-            Self::Heal
-            | Self::Release
-            | Self::Nothing
-            | Self::Traffic(TrafficAction::Deliver(_) | TrafficAction::ElectAfterRareEvent) => {
+            Self::Heal | Self::Release | Self::Nothing | Self::Deliver(_) | Self::ElectAfterRareEvent => {
                 non_fault_action(None)
             }
         }
@@ -432,11 +337,21 @@ impl Action {
     /// Returns true if the action destroys durable state even if the system cannot detect the loss.
     #[must_use]
     pub fn may_lose_state_undetected(&self) -> bool {
-        use LossDetection::NotRequired;
         matches!(
             self,
-            Self::Wipe(_)
-                | Self::Administer(_, AdminRequest::Wipe(NotRequired) | AdminRequest::Restore(NotRequired))
+            Self::Wipe(_, LossDetection::NotRequired) | Self::Restore(_, LossDetection::NotRequired)
+        )
+    }
+
+    /// Returns true for what an operator does to a node's disk or settings. It leaves out the nodes on which it is not possible.
+    #[must_use]
+    pub fn is_operator_action(&self) -> bool {
+        matches!(
+            self,
+            Self::Backup(_)
+                | Self::Restore(..)
+                | Self::RestartWith(..)
+                | Self::Wipe(_, LossDetection::Required | LossDetection::SkipIfMissing)
         )
     }
 
@@ -456,151 +371,56 @@ impl Action {
     /// that have no selector.
     #[must_use]
     pub fn message_selector(&self) -> Option<MessageSelector> {
-        if let Self::Intercept(filter, _) = self {
-            return Some(MessageSelector::from(*filter));
+        let (Self::Intercept(selector, _) | Self::Deliver(selector) | Self::DeliverCopy(selector)) = self
+        else {
+            return None;
+        };
+        Some(*selector)
+    }
+
+    /// For an interception that names its nodes, its filter and what it does to the messages.
+    #[must_use]
+    pub fn interception(&self) -> Option<(MessageFilter, Interference)> {
+        let Self::Intercept(selector, interference) = self else { return None };
+        Some((selector.to_filter()?, *interference))
+    }
+
+    /// Replaces each of the action's targets and groups of nodes with the result of `remap`. Returns `None` if that leaves the
+    /// action without the nodes that it needs.
+    #[must_use]
+    pub fn map_targets(&self, remap: impl Fn(Target) -> Option<Target>) -> Option<Self> {
+        let mut action = self.clone();
+        for field in [TargetField::Peer, TargetField::From, TargetField::To] {
+            if let Some(target) = field.of(&mut action) {
+                *target = remap(*target)?;
+            }
         }
-        if let Self::Traffic(traffic_action) = self {
-            traffic_action.message_selector().copied()
-        } else {
-            None
+        if let Some(target) = action.properties().target {
+            *target = remap(*target)?;
         }
+        if let Self::Administer(_, AdminRequest::Members(change)) = &mut action {
+            *change = change.map_targets(&remap)?;
+        } else if let Self::PartitionByRole(groups) = &mut action {
+            for target in groups.iter_mut().flatten() {
+                *target = remap(*target)?;
+            }
+        } else if let Self::Partition(groups) = &mut action {
+            let remap_group = |group: &u64| {
+                if let Target::Nodes(nodes) = remap(Target::Nodes(*group))? { Some(nodes) } else { None }
+            };
+            *groups = groups.iter().filter_map(remap_group).collect();
+            groups.first()?;
+        }
+        Some(action)
     }
 
     /// Returns a copy with the target replaced. An action without a target is returned unchanged.
     #[must_use]
     pub fn with_target(&self, target: Target) -> Self {
         let mut action = self.clone();
-        action.properties().target.into_iter().for_each(|old_target| *old_target = target);
+        if let Some(old_target) = action.properties().target {
+            *old_target = target;
+        }
         action
-    }
-
-    /// Describes the action for reports. `resolved_nodes` is the bitmask of the nodes that the action's target
-    /// selected, or 0 if those nodes are unknown.
-    #[must_use]
-    pub fn describe(&self, resolved_nodes: u64) -> String {
-        self.describe_with(&NodeNames::default(), resolved_nodes)
-    }
-
-    pub(crate) fn describe_with(&self, names: &NodeNames, resolved_nodes: u64) -> String {
-        let name = |target: &Target| names.label(TargetField::Node, *target, resolved_nodes);
-        match self {
-            Self::Crash(target) => format!("crash {}", name(target)),
-            Self::CrashAfterEffects(target, effects) => {
-                format!("crash {} during its next step, after {effects} of its effects", name(target))
-            }
-            Self::Restart(target) => format!("restart {}", name(target)),
-            Self::Pause(target) => format!("pause {}", name(target)),
-            Self::Resume(target) => format!("resume {}", name(target)),
-            Self::Isolate(target, Direction::Both) => format!("isolate {}", name(target)),
-            Self::Isolate(target, Direction::In) => format!("block messages to {}", name(target)),
-            Self::Isolate(target, Direction::Out) => format!("block messages from {}", name(target)),
-            Self::Partition(groups) => {
-                let groups: Vec<String> = groups.iter().map(|group| node_ranges(*group)).collect();
-                format!("partition into {} | the rest", groups.join(" | "))
-            }
-            Self::Bridge(target) => format!("partition into two halves bridged by {}", name(target)),
-            Self::Ring => "partition into a ring of overlapping majorities".to_owned(),
-            Self::Heal => "heal the network".to_owned(),
-            Self::Clog(target, Direction::Both) => format!("hold messages to and from {}", name(target)),
-            Self::Clog(target, Direction::In) => format!("hold messages to {}", name(target)),
-            Self::Clog(target, Direction::Out) => format!("hold messages from {}", name(target)),
-            Self::Swizzle(target) => format!("clog and unclog {} in random order", name(target)),
-            Self::Flap(target, period) => {
-                format!(
-                    "alternately isolate and reconnect {} every {}",
-                    name(target),
-                    format_duration(*period)
-                )
-            }
-            Self::StallDisk(target) => format!("stall the disk of {}", name(target)),
-            Self::FailDisk(target) => format!("fail writes to the disk of {}", name(target)),
-            Self::FillDisk(target) => format!("fill the disk of {}", name(target)),
-            Self::Damage(target) => format!("corrupt the disk of {}", name(target)),
-            Self::Wipe(target) => format!("wipe the disk of {}", name(target)),
-            Self::Drift(target, ppm) => format!("run the clock of {} at {}", name(target), format_rate(*ppm)),
-            Self::Jump(target, offset) => {
-                format!("move the clock of {} forward by {}", name(target), format_duration(*offset))
-            }
-            Self::Timeout(target) => format!("trigger an election timeout on {}", name(target)),
-            Self::Intercept(filter, interference) => {
-                describe_message_fault(&MessageSelector::from(*filter), *interference, names)
-            }
-            Self::Release => "release held messages".to_owned(),
-            Self::Request(target, 1) => format!("send a write to {}", name(target)),
-            Self::Request(target, count) => format!("send {count} writes to {}", name(target)),
-            Self::Ask(target, client, request) => describe_request(*client, *request, &name(target)),
-            Self::Nothing => names.describe_definitions(),
-            Self::Administer(target, request) => request.describe(*target, names, resolved_nodes),
-            Self::Traffic(traffic_action) => traffic_action.describe(names, resolved_nodes),
-        }
-    }
-}
-
-impl AdminRequest {
-    /// Describes the request to `recipient`.
-    fn describe(&self, recipient: Target, names: &NodeNames, resolved_nodes: u64) -> String {
-        let field = if matches!(self, Self::Members(_)) { TargetField::Ask } else { TargetField::Node };
-        let recipient = names.label(field, recipient, resolved_nodes);
-        match self {
-            Self::Transfer(to) => {
-                format!("ask {recipient} to transfer leadership to {}", names.label(TargetField::To, *to, 0))
-            }
-            Self::Members(membership_change) => {
-                format!("ask {recipient} to {}", membership_change.describe(names))
-            }
-            Self::Snapshot => format!("ask {recipient} to take a snapshot"),
-            Self::SwapDisk => format!("give {recipient} a new disk if it is safely removed"),
-            Self::ReplaceDisk => format!("replace the disk of {recipient}"),
-            Self::Backup => format!("back up the disk of {recipient}"),
-            Self::Restore(_) => format!("restore the disk of {recipient} from its backup"),
-            Self::Wipe(_) => format!("wipe the disk of {recipient}"),
-            Self::RestartWith(options) => {
-                let options: Vec<String> =
-                    options.iter().map(|(name, value)| format!("{name}={value}")).collect();
-                format!("restart {recipient} with {}", options.join(", "))
-            }
-        }
-    }
-}
-
-/// Describes a request from a client to a node.
-fn describe_request(client: u32, request: ScriptedRequest, recipient: &str) -> String {
-    match request {
-        ScriptedRequest::Get(key) => {
-            format!("send scripted client {client}'s read of key {key} to {recipient}")
-        }
-        ScriptedRequest::Put(key) => {
-            format!("send scripted client {client}'s write of key {key} to {recipient}")
-        }
-        ScriptedRequest::Append(key) => {
-            format!("send scripted client {client}'s append on key {key} to {recipient}")
-        }
-        ScriptedRequest::CompareAndSet(key) => {
-            format!("send scripted client {client}'s compare-and-set on key {key} to {recipient}")
-        }
-        ScriptedRequest::Again => format!("resend scripted client {client}'s last request to {recipient}"),
-    }
-}
-
-/// Describes a target by its role, as in `the leader (n2)`. `resolved_nodes` is the bitmask of the nodes
-/// that had the role, or 0 if those nodes are unknown.
-pub(crate) fn describe_target(target: Target, resolved_nodes: u64) -> String {
-    let role = match target {
-        Target::Nodes(nodes) => return node_ranges(nodes),
-        Target::Leader => "the leader",
-        Target::Follower => "a follower",
-        Target::Candidate => "a candidate",
-        Target::Minority => "a minority",
-        Target::Majority => "a majority",
-        Target::Crashed => "the crashed nodes",
-        Target::Random => "a random node",
-        Target::All => "all nodes",
-        Target::Member => "a voter",
-        Target::Outsider => "a non-member",
-        Target::Learner => "a learner",
-    };
-    match resolved_nodes {
-        0 => role.to_owned(),
-        _ => format!("{role} ({})", node_ranges(resolved_nodes)),
     }
 }

@@ -2,9 +2,8 @@
 //!
 //! The action itself has [`STAND_IN`] in such a field, and the simulator replaces that before the action runs.
 
-use crate::model::action::{
-    Action, AdminRequest, Endpoint, MembershipChange, Target, TrafficAction, describe_target,
-};
+use crate::model::action::describe::describe_target;
+use crate::model::action::{Action, AdminRequest, Endpoint, MembershipChange, Target};
 use crate::text::node_ranges;
 
 /// What an action has in a field that [`NodeNames::uses`] fills. Every field accepts it.
@@ -63,8 +62,8 @@ impl TargetField {
 
     /// This field of an action, if it has one.
     pub fn of(self, action: &mut Action) -> Option<&mut Target> {
+        use Action::{Deliver, DeliverCopy, Intercept};
         use MembershipChange::{Add, Learn, Remove, Replace};
-        use TrafficAction::{Deliver, DeliverCopy, Intercept};
         Some(match (self, action) {
             (
                 Self::Node,
@@ -76,20 +75,15 @@ impl TargetField {
             | (Self::With, Action::Administer(_, AdminRequest::Members(Replace(_, node))))
             | (Self::To, Action::Administer(_, AdminRequest::Transfer(node))) => node,
             (Self::Node | Self::Ask, action) => action.properties().target?,
-            (_, Action::Traffic(action)) => match (self, action) {
-                (Self::Peer, TrafficAction::Links(fault)) => &mut fault.peer,
-                (Self::Peer, TrafficAction::Throttle(throttle)) => &mut throttle.peer,
-                (Self::From, TrafficAction::Straggle(fault)) => &mut fault.from,
-                (Self::To, TrafficAction::Straggle(fault)) => &mut fault.to,
-                (Self::From, Intercept(filter, _) | Deliver(filter) | DeliverCopy(filter)) => {
-                    &mut filter.from
-                }
-                (Self::To, Intercept(filter, _) | Deliver(filter) | DeliverCopy(filter)) => &mut filter.to,
-                (Self::Group(group, position), TrafficAction::Partition(groups)) => {
-                    groups.get_mut(group)?.get_mut(position)?
-                }
-                _ => return None,
-            },
+            (Self::Peer, Action::Links(fault)) => &mut fault.peer,
+            (Self::Peer, Action::Throttle(throttle)) => &mut throttle.peer,
+            (Self::From, Action::Straggle(fault)) => &mut fault.from,
+            (Self::To, Action::Straggle(fault)) => &mut fault.to,
+            (Self::From, Intercept(filter, _) | Deliver(filter) | DeliverCopy(filter)) => &mut filter.from,
+            (Self::To, Intercept(filter, _) | Deliver(filter) | DeliverCopy(filter)) => &mut filter.to,
+            (Self::Group(group, position), Action::PartitionByRole(groups)) => {
+                groups.get_mut(group)?.get_mut(position)?
+            }
             _ => return None,
         })
     }

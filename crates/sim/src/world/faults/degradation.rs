@@ -13,7 +13,7 @@ use crate::world::faults::lifetime;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::{Chance, Key};
-use whitewater_scenario::plan::{Action, Direction, LinkEffect, LinkFault, Target, TrafficAction};
+use whitewater_scenario::plan::{Action, Direction, LinkEffect, LinkFault, Target};
 
 /// The links between two bitmasks of nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,12 +33,7 @@ impl Links {
     }
 
     fn action(self, effect: LinkEffect) -> Action {
-        Action::Traffic(TrafficAction::Links(LinkFault::between(
-            self.nodes,
-            self.peers,
-            self.direction,
-            effect,
-        )))
+        Action::Links(LinkFault::between(self.nodes, self.peers, self.direction, effect))
     }
 }
 
@@ -122,10 +117,7 @@ impl<S: System> World<S> {
         latency: &Distribution,
         duration: Option<Nanos>,
     ) -> Applied {
-        self.log_action(
-            Action::Traffic(TrafficAction::SlowDisk(Target::Nodes(nodes), latency.clone())),
-            duration,
-        );
+        self.log_action(Action::SlowDisk(Target::Nodes(nodes), latency.clone()), duration);
         let fault @ Fault { id, .. } = self.faults.create(FaultKind::SlowDisk, nodes);
         let (since, until) = (self.environment.now, self.end_of_slowdown(duration));
         self.environment.slowdowns.disks.push(SlowDisks {

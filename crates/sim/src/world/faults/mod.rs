@@ -34,13 +34,10 @@ use crate::replica::System;
 use crate::world::World;
 use crate::world::faults::applied::Applied;
 use crate::world::faults::degradation::Links;
-use crate::world::faults::operator::is_operator_action;
 use whitewater_check::types::{At, Nanos, NodeId};
 use whitewater_scenario::draws::{Key, uniform_between};
 use whitewater_scenario::family::Family;
-use whitewater_scenario::plan::{
-    Action, AdminRequest, Direction, Interference, MessageFilter, Nth, Target, TrafficAction,
-};
+use whitewater_scenario::plan::{Action, AdminRequest, Direction, Interference, Target};
 use whitewater_scenario::predicate::StateDependencies;
 use whitewater_scenario::text::nodes_in_mask;
 
@@ -147,7 +144,7 @@ impl<S: System> World<S> {
             let active = ActiveFault {
                 is_standing,
                 awaits_start: applied.no_effect == Some(NoEffect::NodeDown),
-                is_exit: matches!(action, Action::Traffic(TrafficAction::Kill(_) | TrafficAction::Stop(_))),
+                is_exit: matches!(action, Action::Kill(_) | Action::Stop(_)),
                 origin,
                 idle_action: applied
                     .no_effect
@@ -180,7 +177,7 @@ impl<S: System> World<S> {
             Action::Timeout(_)
                 | Action::Request(..)
                 | Action::Ask(..)
-                | Action::Traffic(TrafficAction::Heartbeat(_))
+                | Action::Heartbeat(_)
                 | Action::Administer(_, Transfer(_) | Members(_) | Snapshot)
         );
         let wait_of = |node: NodeId| {
@@ -253,7 +250,7 @@ impl<S: System> World<S> {
         match action.target() {
             None => Some(0),
             Some(target) if needs_live_node => self.select_live_nodes(target, key),
-            Some(target) if is_operator_action(action) => {
+            Some(target) if action.is_operator_action() => {
                 self.select_operator_targets(action, target, key).ok()
             }
             Some(target) => self.select_nodes(target, key),
@@ -264,23 +261,38 @@ impl<S: System> World<S> {
     /// if the log is disabled, or if the action's consequences are logged instead of the action.
     fn action_to_log(&self, action: &Action, nodes: u64) -> Option<Action> {
         self.environment.action_log.as_ref()?;
-        let is_logged_separately = matches!(
+        // The others log their steps, or the choices that they have made.
+        let is_logged_as_it_is = matches!(
             action,
-            Action::Swizzle(_)
-                | Action::Flap(..)
-                | Action::Nothing
-                | Action::Timeout(_)
-                | Action::Request(..)
-                | Action::Ask(..)
-                | Action::Administer(..)
-                | Action::Traffic(_)
+            Action::Crash(_)
+                | Action::CrashAfterEffects(..)
+                | Action::Restart(_)
+                | Action::RestartWith(..)
+                | Action::Pause(_)
+                | Action::Resume(_)
+                | Action::Isolate(..)
+                | Action::Partition(_)
+                | Action::Bridge(_)
+                | Action::Ring
+                | Action::Heal
+                | Action::Clog(..)
+                | Action::Release
+                | Action::StallDisk(_)
+                | Action::FailDisk(_)
+                | Action::FillDisk(_)
+                | Action::Damage(_)
+                | Action::Wipe(..)
+                | Action::Backup(_)
+                | Action::Restore(..)
+                | Action::Drift(..)
+                | Action::Jump(..)
         );
-        (!is_logged_separately || is_operator_action(action))
-            .then(|| action.with_target(Target::Nodes(nodes)))
+        is_logged_as_it_is.then(|| action.with_target(Target::Nodes(nodes)))
     }
 
     /// Applies an action to `nodes`. Returns `None` if it is not possible now, for example because
     /// there is no link to cut or no transfer target.
+    #[expect(clippy::too_many_lines, reason = "one arm for each action")]
     fn apply_action(
         &mut self,
         action: &Action,
@@ -323,14 +335,27 @@ impl<S: System> World<S> {
             Action::FailDisk(_) => self.impose(NodeFault::DiskErrors(DiskCondition::Failing), nodes),
             Action::FillDisk(_) => self.impose(NodeFault::DiskErrors(DiskCondition::Full), nodes),
             Action::Damage(_) => self.try_on_each_node(nodes, NoEffect::AlreadyInEffect, Self::corrupt_disk),
-            Action::Wipe(_) => self.destroy_state(nodes, Self::wipe_disk),
+            Action::Wipe(..) => self.destroy_state(nodes, Self::wipe_disk),
+            Action::Restore(..) => self.destroy_state(nodes, Self::restore_backup),
+            Action::Backup(_) => {
+                self.for_each_node(nodes, |world, node| world.environment.take_backup(node));
+                Applied::DONE
+            }
+            Action::RestartWith(_, options) => {
+                self.restart_with_options(nodes, options).map(|()| Applied::DONE)?
+            }
             Action::Drift(_, rate) => self.impose(NodeFault::Drift(*rate), nodes),
             Action::Jump(_, offset) => {
                 self.for_each_node(nodes, |world, node| world.jump_clock_forward(node, *offset));
                 Applied::DONE
             }
             Action::Timeout(_) => forced_timeouts::inject(self, nodes, origin),
-            Action::Intercept(filter, interference) => self.intercept(*filter, *interference),
+            Action::Intercept(selector, interference) => {
+                self.intercept(selector, *interference, duration, key)?
+            }
+            Action::Deliver(selector) => self.deliver_now(selector, key)?,
+            Action::DeliverCopy(selector) => self.deliver_copy_now(selector, key)?,
+            Action::Straggle(fault) => self.start_late_message_fault(*fault, duration, key)?,
             Action::Release => self.release(),
             Action::Request(_, count) => {
                 (0..*count).for_each(|_| self.for_each_node(nodes, Self::send_scripted_write));
@@ -344,7 +369,24 @@ impl<S: System> World<S> {
             Action::Administer(recipient, request) => {
                 self.perform_admin_request(nodes, *recipient, request, key)?
             }
-            Action::Traffic(fault) => self.apply_traffic_action(fault, nodes, duration, key, origin)?,
+            Action::Halve => self.partition_in_half(duration, key)?,
+            Action::PartitionByRole(groups) => self.partition_by_role(groups, duration, key)?,
+            Action::CutQuorum(_) => self.cut_quorum(nodes, duration, key)?,
+            Action::Heartbeat(_) => {
+                let applied = self.try_on_each_node(nodes, NoEffect::NoTimer, Self::force_heartbeat);
+                self.log_action(Action::Heartbeat(Target::Nodes(nodes)), None);
+                applied
+            }
+            Action::Throttle(throttle) => self.start_throttle(*throttle, nodes, duration, key)?,
+            Action::Links(fault) => self.start_link_fault(fault, nodes, duration, key, origin)?,
+            Action::SlowDisk(_, latency) => self.slow_down_disks(nodes, latency, duration),
+            Action::Stop(_) => self.stop(nodes, duration, key),
+            Action::Kill(_) => self.kill(nodes, duration),
+            Action::ElectAfterRareEvent => rare_events::elect_after_rare_event(self, key)?,
+            Action::Quiet => {
+                self.nemesis.suspend(self.environment.now.saturating_add(duration.unwrap_or(Nanos::MAX)));
+                Applied::DONE.unless(self.plan.chaos.is_empty(), NoEffect::NoChaos)
+            }
             Action::Nothing => Applied::DONE,
         })
     }
@@ -413,18 +455,6 @@ impl<S: System> World<S> {
         self.if_linked()
             .unless(first_start >= self.plan.run_for, NoEffect::TooLate)
             .unless(true, NoEffect::NoTarget)
-    }
-
-    fn intercept(&mut self, filter: MessageFilter, interference: Interference) -> Applied {
-        let fault @ Fault { id, .. } = self.faults.create(FaultKind::Filter(interference), 0);
-        self.environment.interceptor.begin_interception(id, filter, interference);
-        self.environment.note_interception(
-            id,
-            filter,
-            filter.nth.map_or(Nth::Every, Nth::Only),
-            interference,
-        );
-        Applied::pending(fault, NoEffect::NoMessage)
     }
 
     fn partition_into(&mut self, groups: &[u64]) -> Option<Applied> {

@@ -14,7 +14,7 @@ use crate::world::faults::FollowUp;
 use crate::world::named_nodes::{self, Place};
 use whitewater_check::types::Nanos;
 use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose, uniform_between};
-use whitewater_scenario::plan::{Action, AdminRequest, Chaos, ChaosTrigger, Plan, TrafficAction};
+use whitewater_scenario::plan::{Action, Chaos, ChaosTrigger, Plan};
 use whitewater_scenario::predicate::{Condition, StateDependencies};
 
 /// Identifiers of the independent random numbers that one fault injection needs. Each identifier is
@@ -98,8 +98,7 @@ impl<S: System> World<S> {
     /// Schedules the first injection of each periodic `chaos` rule. Also starts recording which message
     /// kinds the system sends, if a late-message (`straggle`) fault may need to pick one.
     pub(crate) fn schedule_random_faults(&mut self) {
-        let has_straggle =
-            self.plan.actions().any(|action| matches!(action, Action::Traffic(TrafficAction::Straggle(_))));
+        let has_straggle = self.plan.actions().any(|action| matches!(action, Action::Straggle(_)));
         self.environment.interceptor.late_message_faults.records_sent_kinds = has_straggle;
         self.environment.interceptor.is_always_needed |= has_straggle;
         for rule_index in 0..self.plan.chaos.len() {
@@ -187,10 +186,7 @@ impl<S: System> World<S> {
 impl<S: System> World<S> {
     /// Returns true if the action leaves a majority of disks that were never corrupted or wiped.
     fn leaves_majority_of_disks_intact(&self, action: &Action, key: Key) -> bool {
-        let (Action::Damage(target)
-        | Action::Wipe(target)
-        | Action::Administer(target, AdminRequest::Wipe(_) | AdminRequest::Restore(_))) = action
-        else {
+        let (Action::Damage(target) | Action::Wipe(target, _) | Action::Restore(target, _)) = action else {
             return true;
         };
         // Nodes that detect their loss can be replaced, so only the current losses count.

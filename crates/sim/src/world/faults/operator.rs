@@ -17,15 +17,8 @@ use std::collections::BTreeMap;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::draws::Key;
-use whitewater_scenario::plan::{Action, AdminRequest, CrashMode, LossDetection, Target};
+use whitewater_scenario::plan::{Action, CrashMode, LossDetection, Target};
 use whitewater_scenario::text::nodes_in_mask;
-
-/// Returns true for the admin requests that the simulator carries out itself, on the nodes' disks and
-/// processes.
-pub(crate) fn is_operator_action(action: &Action) -> bool {
-    use AdminRequest::{Backup, RestartWith, Restore, Wipe};
-    matches!(action, Action::Administer(_, Backup | Restore(_) | Wipe(_) | RestartWith(_)))
-}
 
 impl<S: System> World<S> {
     /// Selects the nodes of `target` on which an operator action is possible, or says why there is none.
@@ -48,7 +41,6 @@ impl<S: System> World<S> {
 
     /// Says why an operator action is not possible on `node` now.
     fn obstacle_to(&self, action: &Action, node: NodeId) -> Option<&'static str> {
-        let Action::Administer(_, request) = action else { return None };
         let lost_state = &self.environment.lost_state;
         let is_detected = self.nodes_detecting(action) & node.bit() != 0;
         if !is_detected
@@ -56,18 +48,16 @@ impl<S: System> World<S> {
         {
             return Some("the node does not declare that it detects this loss of state");
         }
-        #[expect(clippy::wildcard_enum_match_arm, reason = "other requests are always possible")]
-        match request {
-            AdminRequest::Backup if !self.environment.has_intact_disk(node) => {
+        #[expect(clippy::wildcard_enum_match_arm, reason = "other actions are always possible")]
+        match action {
+            Action::Backup(_) if !self.environment.has_intact_disk(node) => {
                 Some("the disk was empty, damaged or outdated")
             }
-            AdminRequest::Restore(_) if lost_state.backup_of(node).is_none() => {
-                Some("the node had no backup")
-            }
-            AdminRequest::Restore(_) if lost_state.outdated_nodes & node.bit() != 0 => {
+            Action::Restore(..) if lost_state.backup_of(node).is_none() => Some("the node had no backup"),
+            Action::Restore(..) if lost_state.outdated_nodes & node.bit() != 0 => {
                 Some("the disk was already outdated")
             }
-            AdminRequest::Restore(_) if is_detected && self.may_be_quorum_by_itself(node) => {
+            Action::Restore(..) if is_detected && self.may_be_quorum_by_itself(node) => {
                 Some("the node could be a quorum by itself, so no peer could reveal the loss")
             }
             _ => None,

@@ -48,7 +48,7 @@ pub(super) fn elect_after_rare_event<S: System>(world: &mut World<S>, key: Key) 
     for kind in [Some(Kind::RequestVote), MessageName::new("PreVote").map(Kind::Named)] {
         let requests = MessageFilter { kind, from: rivals, to: u64::MAX, term: None, nth: None };
         world.perform_action(
-            &Action::Intercept(requests, Interference::Drop),
+            &Action::Intercept(requests.into(), Interference::Drop),
             duration,
             key,
             Origin::OtherAction,

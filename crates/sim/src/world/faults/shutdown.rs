@@ -13,12 +13,12 @@ use crate::world::faults::applied::Applied;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::draws::Key;
-use whitewater_scenario::plan::{Action, Target, TrafficAction};
+use whitewater_scenario::plan::{Action, Target};
 use whitewater_scenario::text::nodes_in_mask;
 
 impl<S: System> World<S> {
     pub(super) fn kill(&mut self, nodes: u64, duration: Option<Nanos>) -> Applied {
-        self.log_action(Action::Traffic(TrafficAction::Kill(Target::Nodes(nodes))), duration);
+        self.log_action(Action::Kill(Target::Nodes(nodes)), duration);
         self.bring_down(nodes, |world, node| {
             world.environment.note_fault(FaultKey::Crash(node), node.bit(), FaultEffect::Kill);
             world.exit(node);
@@ -27,7 +27,7 @@ impl<S: System> World<S> {
 
     /// Stops `nodes` gracefully. A leader first transfers leadership to a node that stays, if its system can.
     pub(super) fn stop(&mut self, nodes: u64, duration: Option<Nanos>, key: Key) -> Applied {
-        self.log_action(Action::Traffic(TrafficAction::Stop(Target::Nodes(nodes))), duration);
+        self.log_action(Action::Stop(Target::Nodes(nodes)), duration);
         self.bring_down(nodes, |world, node| {
             world.environment.note_fault(FaultKey::Crash(node), node.bit(), FaultEffect::Stop);
             let system = world.systems.for_node(node);

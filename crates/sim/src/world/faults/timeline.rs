@@ -11,13 +11,12 @@ use crate::replica::System;
 use crate::world::World;
 use crate::world::expectations::format_duration;
 use crate::world::faults::message_triggers::MessageTriggers;
-use crate::world::faults::operator::is_operator_action;
 use crate::world::faults::traffic::is_delivery;
 use crate::world::named_nodes::{self, NamedNodes, Place};
 use crate::world::watch::deadline;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose};
-use whitewater_scenario::plan::{Action, Awaited, Plan, TrafficAction, Trigger};
+use whitewater_scenario::plan::{Action, Awaited, Plan, Trigger};
 use whitewater_scenario::predicate::{Condition, StateDependencies};
 use whitewater_scenario::scenario::is_terminal_control;
 
@@ -124,10 +123,7 @@ impl Timeline {
         match (&plan.timeline[action_index].due, self.action_states[action_index]) {
             (_, ActionState::AwaitingTarget)
                 if self.blocked_reasons[action_index].is_none()
-                    && matches!(
-                        plan.timeline[action_index].act,
-                        Action::Traffic(TrafficAction::Partition(_))
-                    ) =>
+                    && matches!(plan.timeline[action_index].act, Action::PartitionByRole(_)) =>
             {
                 "no node had one of its roles, or that node is named in another group".to_owned()
             }
@@ -240,19 +236,17 @@ impl<S: System> World<S> {
         let action = &self.plan.timeline[action_index].act;
         let has_two_ends = matches!(
             action,
-            Action::Traffic(
-                TrafficAction::Intercept(..)
-                    | TrafficAction::Straggle(_)
-                    | TrafficAction::Throttle(_)
-                    | TrafficAction::Links(_)
-            )
+            Action::Intercept(..) | Action::Straggle(_) | Action::Throttle(_) | Action::Links(_)
         );
-        if missing_nodes.is_some() || !has_two_ends || self.can_apply_traffic_action(action, key) {
+        if missing_nodes.is_some()
+            || !has_two_ends
+            || self.has_links_or_messages_for(action, key) == Some(true)
+        {
             return (key, missing_nodes);
         }
         // A random end of a link may have drawn the other end, and the action would wait forever.
         let mut other_keys = (0..MAX_REDRAWS).map(|attempt| key.subkey(u64::MAX - attempt));
-        match other_keys.find(|key| self.can_apply_traffic_action(action, *key)) {
+        match other_keys.find(|key| self.has_links_or_messages_for(action, *key) == Some(true)) {
             Some(key) => (key, named_nodes::fill_in(self, place, key).err()),
             None => (key, None),
         }
@@ -319,24 +313,13 @@ impl<S: System> World<S> {
             return;
         }
         let action = &self.plan.timeline[action_index].act;
-        // A partition or a throttle needs more than a matching node: there must be a link to cut or to slow down.
-        let needs_link = matches!(
-            action,
-            Action::Traffic(
-                TrafficAction::CutQuorum(_)
-                    | TrafficAction::Partition(_)
-                    | TrafficAction::Throttle(_)
-                    | TrafficAction::Links(_)
-            )
-        );
-        let target = if needs_link { None } else { action.target() };
-        let is_runnable = match target {
-            Some(_) if is_operator_action(action) => self.resolve_target(action, key).is_some(),
-            Some(target) => self.select_nodes(target, key).is_some() && self.admin_targets_exist(action),
-            None if matches!(action, Action::Traffic(_)) => self.can_apply_traffic_action(action, key),
-            // Such an action can only have waited for the nodes that its entry names.
-            None => self.timeline.blocked_reasons[action_index].is_some(),
-        };
+        let is_runnable =
+            self.has_links_or_messages_for(action, key).unwrap_or_else(|| match action.target() {
+                Some(_) if action.is_operator_action() => self.resolve_target(action, key).is_some(),
+                Some(target) => self.select_nodes(target, key).is_some() && self.admin_targets_exist(action),
+                // Such an action can only have waited for the nodes that its entry names.
+                None => self.timeline.blocked_reasons[action_index].is_some(),
+            });
         if is_runnable {
             // Schedule the action instead of running it here, because a node's step is still finishing.
             self.schedule_timeline_action(action_index, 0);

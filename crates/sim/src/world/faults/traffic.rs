@@ -1,7 +1,7 @@
 //! Scenario actions that delay, drop, deliver or partition messages between nodes. The senders and
 //! receivers are chosen by role or at random.
 
-use crate::action_reports::{NoEffect, Origin};
+use crate::action_reports::NoEffect;
 use crate::active_faults::{Fault, FaultKind};
 use crate::capacity::ActiveThrottle;
 use crate::environment::node_messages::Envelope;
@@ -18,13 +18,12 @@ use crate::world::World;
 use crate::world::faults::FollowUp;
 use crate::world::faults::applied::Applied;
 use crate::world::faults::groups::assign_nodes;
-use crate::world::faults::rare_events::{elect_after_rare_event, electable_nodes};
+use crate::world::faults::rare_events::electable_nodes;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::draws::{Key, uniform_between};
 use whitewater_scenario::plan::{
     Action, Interference, LateMessagePlan, MessageFilter, MessageSelector, Nth, Target, Throttle,
-    TrafficAction,
 };
 
 /// Identifiers of the independent random numbers that choose the senders and the receivers.
@@ -38,82 +37,70 @@ const LATENCY_RNG_STREAM: u64 = 3;
 const VOTERS_RNG_STREAM: u64 = 4;
 
 impl<S: System> World<S> {
-    /// Applies a traffic action, with `nodes` as its target. Returns `None` if it is not possible now.
-    pub(crate) fn apply_traffic_action(
+    pub(super) fn partition_by_role(
         &mut self,
-        action: &TrafficAction,
-        nodes: u64,
+        groups: &[Vec<Target>],
         duration: Option<Nanos>,
         key: Key,
-        origin: Origin,
     ) -> Option<Applied> {
-        match action {
-            TrafficAction::Halve => self.partition_in_half(duration, key),
-            TrafficAction::Partition(groups) => {
-                let sides = assign_nodes(groups, key, |target| self.matching_nodes_and_count(target))?;
-                self.partition_from_rest(&sides[..groups.len()], duration)
-            }
-            TrafficAction::Intercept(selector, interference) => {
-                let selector = self.resolve_sender_and_receiver(selector, key)?;
-                self.start_interception(selector, *interference, duration)
-            }
-            TrafficAction::Deliver(selector) => {
-                let selector = self.resolve_sender_and_receiver(selector, key)?;
-                let message_slots = self.matching_message_slots(&selector);
-                // If no message matches, the action fails, and the timeline retries it once a message matches.
-                let held_count = (!message_slots.is_empty())
-                    .then(|| self.environment.unschedule_messages(&message_slots))?;
-                if held_count > 0 {
-                    self.environment.trace_cluster_event(RecordKind::Released, held_count as u64, 0);
-                }
-                message_slots
-                    .iter()
-                    .for_each(|slot| self.schedule_follow_up(0, FollowUp::DeliverMessage(*slot)));
-                self.log_action(Action::Traffic(TrafficAction::Deliver(selector)), None);
-                Some(Applied { message_count: Some(message_slots.len() as u64), ..Applied::DONE })
-            }
-            // An ordered connection never duplicates a message.
-            TrafficAction::DeliverCopy(_) if self.environment.connections.are_enabled() => {
-                Some(Applied::DONE.unless(true, NoEffect::OrderedLink))
-            }
-            TrafficAction::DeliverCopy(selector) => {
-                let selector = self.resolve_sender_and_receiver(selector, key)?;
-                let message_slots = self.matching_message_slots(&selector);
-                message_slots.iter().for_each(|slot| {
-                    let copy_slot = self.copy_message(*slot);
-                    self.note_copied_message(*slot, &selector);
-                    self.schedule_follow_up(0, FollowUp::DeliverMessage(copy_slot));
-                });
-                (!message_slots.is_empty())
-                    .then(|| self.log_action(Action::Traffic(TrafficAction::DeliverCopy(selector)), None))?;
-                Some(Applied { message_count: Some(message_slots.len() as u64), ..Applied::DONE })
-            }
-            TrafficAction::Heartbeat(_) => {
-                let applied = self.try_on_each_node(nodes, NoEffect::NoTimer, Self::force_heartbeat);
-                self.log_action(Action::Traffic(TrafficAction::Heartbeat(Target::Nodes(nodes))), None);
-                Some(applied)
-            }
-            TrafficAction::Straggle(late_message_fault) => {
-                self.start_late_message_fault(*late_message_fault, duration, key)
-            }
-            TrafficAction::CutQuorum(_) => self.partition_from_rest(
-                &[pick_majority_excluding(self.view().current_members(), nodes, key)],
-                duration,
-            ),
-            TrafficAction::Throttle(throttle) => self.start_throttle(*throttle, nodes, duration, key),
-            TrafficAction::Links(fault) => self.start_link_fault(fault, nodes, duration, key, origin),
-            TrafficAction::SlowDisk(_, latency) => Some(self.slow_down_disks(nodes, latency, duration)),
-            TrafficAction::Stop(_) => Some(self.stop(nodes, duration, key)),
-            TrafficAction::Kill(_) => Some(self.kill(nodes, duration)),
-            TrafficAction::ElectAfterRareEvent => elect_after_rare_event(self, key),
-            TrafficAction::Quiet => {
-                self.nemesis.suspend(self.environment.now.saturating_add(duration.unwrap_or(Nanos::MAX)));
-                Some(Applied::DONE.unless(self.plan.chaos.is_empty(), NoEffect::NoChaos))
-            }
-        }
+        let sides = assign_nodes(groups, key, |target| self.matching_nodes_and_count(target))?;
+        self.partition_from_rest(&sides[..groups.len()], duration)
     }
 
-    fn start_throttle(
+    pub(super) fn cut_quorum(&mut self, nodes: u64, duration: Option<Nanos>, key: Key) -> Option<Applied> {
+        self.partition_from_rest(
+            &[pick_majority_excluding(self.view().current_members(), nodes, key)],
+            duration,
+        )
+    }
+
+    pub(super) fn intercept(
+        &mut self,
+        selector: &MessageSelector,
+        interference: Interference,
+        duration: Option<Nanos>,
+        key: Key,
+    ) -> Option<Applied> {
+        // A filter that names its nodes starts even if they have no link, and is then reported as having no effect.
+        let selector = if selector.to_filter().is_some() {
+            *selector
+        } else {
+            self.resolve_sender_and_receiver(selector, key)?
+        };
+        self.start_interception(selector, interference, duration)
+    }
+
+    pub(super) fn deliver_now(&mut self, selector: &MessageSelector, key: Key) -> Option<Applied> {
+        let selector = self.resolve_sender_and_receiver(selector, key)?;
+        let message_slots = self.matching_message_slots(&selector);
+        // If no message matches, the action fails, and the timeline retries it once a message matches.
+        let held_count =
+            (!message_slots.is_empty()).then(|| self.environment.unschedule_messages(&message_slots))?;
+        if held_count > 0 {
+            self.environment.trace_cluster_event(RecordKind::Released, held_count as u64, 0);
+        }
+        message_slots.iter().for_each(|slot| self.schedule_follow_up(0, FollowUp::DeliverMessage(*slot)));
+        self.log_action(Action::Deliver(selector), None);
+        Some(Applied { message_count: Some(message_slots.len() as u64), ..Applied::DONE })
+    }
+
+    pub(super) fn deliver_copy_now(&mut self, selector: &MessageSelector, key: Key) -> Option<Applied> {
+        // An ordered connection never duplicates a message.
+        if self.environment.connections.are_enabled() {
+            return Some(Applied::DONE.unless(true, NoEffect::OrderedLink));
+        }
+        let selector = self.resolve_sender_and_receiver(selector, key)?;
+        let message_slots = self.matching_message_slots(&selector);
+        message_slots.iter().for_each(|slot| {
+            let copy_slot = self.copy_message(*slot);
+            self.note_copied_message(*slot, &selector);
+            self.schedule_follow_up(0, FollowUp::DeliverMessage(copy_slot));
+        });
+        (!message_slots.is_empty()).then(|| self.log_action(Action::DeliverCopy(selector), None))?;
+        Some(Applied { message_count: Some(message_slots.len() as u64), ..Applied::DONE })
+    }
+
+    pub(super) fn start_throttle(
         &mut self,
         mut limits: Throttle,
         nodes: u64,
@@ -123,7 +110,7 @@ impl<S: System> World<S> {
         let peers = self.choose_peers(limits.peer, nodes, key)?;
         limits.node = Target::Nodes(nodes);
         limits.peer = if limits.peer == Target::All { Target::All } else { Target::Nodes(peers) };
-        self.log_action(Action::Traffic(TrafficAction::Throttle(limits)), duration);
+        self.log_action(Action::Throttle(limits), duration);
         if !self.environment.capacity.is_limited {
             return Some(Applied::DONE.unless(true, NoEffect::Disabled));
         }
@@ -173,7 +160,7 @@ impl<S: System> World<S> {
         message_slots.into_iter().skip(skipped_count(selector.nth)).take(count).collect()
     }
 
-    fn partition_in_half(&mut self, duration: Option<Nanos>, key: Key) -> Option<Applied> {
+    pub(super) fn partition_in_half(&mut self, duration: Option<Nanos>, key: Key) -> Option<Applied> {
         let half_of_nodes = pick_random_nodes(self.view().nodes_where(|_| true), self.plan.nodes / 2, key);
         self.partition_from_rest(&[half_of_nodes], duration)
     }
@@ -188,7 +175,7 @@ impl<S: System> World<S> {
     /// Starts a late-message fault, which delays the next message of one kind on each selected link and
     /// drops later messages of that kind. The action log gets the randomly chosen values, so that
     /// shrinking can replay the fault without randomness.
-    fn start_late_message_fault(
+    pub(super) fn start_late_message_fault(
         &mut self,
         mut late_message_fault: LateMessagePlan,
         duration: Option<Nanos>,
@@ -210,7 +197,7 @@ impl<S: System> World<S> {
         // Store the randomly chosen values, so that the logged action replays without randomness.
         (late_message_fault.kind, late_message_fault.takes) = (selector.kind, Some(delay));
         (late_message_fault.from, late_message_fault.to) = (selector.from, selector.to);
-        self.log_action(Action::Traffic(TrafficAction::Straggle(late_message_fault)), duration);
+        self.log_action(Action::Straggle(late_message_fault), duration);
         Some(Applied::pending(fault, NoEffect::NoMessage))
     }
 
@@ -265,20 +252,18 @@ impl<S: System> World<S> {
                     FaultEffect::InterceptClients(message, interference),
                 );
             }
-            self.log_action(Action::Traffic(TrafficAction::Intercept(selector, interference)), duration);
         } else if let Nth::From(nth) = selector.nth {
             // A `MessageFilter` can match only the n-th message itself. Matching every message from the
             // n-th onward needs a separate interceptor call.
             let filter = MessageFilter { nth: Some(nth), ..filter_ignoring_nth(&selector)? };
             self.environment.interceptor.intercept_from_nth_match(id, filter, interference);
             self.environment.note_interception(id, filter, selector.nth, interference);
-            self.log_action(Action::Traffic(TrafficAction::Intercept(selector, interference)), duration);
         } else {
             let filter = selector.to_filter()?;
             self.environment.interceptor.begin_interception(id, filter, interference);
             self.environment.note_interception(id, filter, selector.nth, interference);
-            self.log_action(Action::Intercept(filter, interference), duration);
         }
+        self.log_action(Action::Intercept(selector, interference), duration);
         Some(Applied::pending(fault, NoEffect::NoMessage))
     }
 
@@ -308,43 +293,38 @@ impl<S: System> World<S> {
         Some(resolved_selector)
     }
 
-    /// Returns true if a waiting traffic action can run now: some nodes have its sender and receiver
-    /// roles, and, if the action delivers messages, a matching message exists.
-    pub(crate) fn can_apply_traffic_action(&self, action: &Action, key: Key) -> bool {
-        if let Action::Traffic(TrafficAction::Straggle(late_message_fault)) = action {
-            return self.late_message_selector(late_message_fault, key).is_some();
-        }
-        if let Action::Traffic(TrafficAction::Partition(groups)) = action {
-            return assign_nodes(groups, key, |target| self.matching_nodes_and_count(target)).is_some();
-        }
-        if let Action::Traffic(TrafficAction::CutQuorum(target)) = action {
-            return self.select_nodes(*target, key).is_some_and(|nodes| {
-                pick_majority_excluding(self.view().current_members(), nodes, key) != 0
-            });
-        }
-        if let Action::Traffic(TrafficAction::Throttle(throttle)) = action {
-            return self
-                .select_nodes(throttle.node, key)
-                .is_some_and(|nodes| self.choose_peers(throttle.peer, nodes, key).is_some());
-        }
-        if let Action::Traffic(TrafficAction::Links(fault)) = action {
-            let nodes = self.select_nodes(fault.node, key);
-            return nodes.is_some_and(|nodes| self.choose_peers(fault.peer, nodes, key).is_some());
-        }
-        if *action == Action::Traffic(TrafficAction::ElectAfterRareEvent) {
-            return electable_nodes(self) != 0;
-        }
-        let Some(selector) = action.message_selector() else { return false };
-        let Some(selector) = self.resolve_sender_and_receiver(&selector, key) else { return false };
-        !is_delivery(action)
-            || filter_ignoring_nth(&selector).is_some_and(|filter| {
-                self.environment.matching_message_slots(filter).nth(skipped_count(selector.nth)).is_some()
-            })
+    /// Whether the links or the messages that an action needs exist now. `None` if it needs neither.
+    pub(crate) fn has_links_or_messages_for(&self, action: &Action, key: Key) -> Option<bool> {
+        let has_link = |node, peer| {
+            self.select_nodes(node, key).is_some_and(|nodes| self.choose_peers(peer, nodes, key).is_some())
+        };
+        #[expect(clippy::wildcard_enum_match_arm, reason = "other actions need only their target")]
+        Some(match action {
+            Action::Straggle(fault) => self.late_message_selector(fault, key).is_some(),
+            Action::PartitionByRole(groups) => {
+                assign_nodes(groups, key, |target| self.matching_nodes_and_count(target)).is_some()
+            }
+            Action::CutQuorum(target) => self
+                .select_nodes(*target, key)
+                .is_some_and(|nodes| pick_majority_excluding(self.view().current_members(), nodes, key) != 0),
+            Action::Throttle(throttle) => has_link(throttle.node, throttle.peer),
+            Action::Links(fault) => has_link(fault.node, fault.peer),
+            Action::ElectAfterRareEvent => electable_nodes(self) != 0,
+            Action::Intercept(selector, _) => self.resolve_sender_and_receiver(selector, key).is_some(),
+            Action::Deliver(selector) | Action::DeliverCopy(selector) => {
+                let filter =
+                    self.resolve_sender_and_receiver(selector, key).as_ref().and_then(filter_ignoring_nth);
+                filter.is_some_and(|filter| {
+                    self.environment.matching_message_slots(filter).nth(skipped_count(selector.nth)).is_some()
+                })
+            }
+            _ => return None,
+        })
     }
 }
 
 pub(super) fn is_delivery(action: &Action) -> bool {
-    matches!(action, Action::Traffic(TrafficAction::Deliver(_) | TrafficAction::DeliverCopy(_)))
+    matches!(action, Action::Deliver(_) | Action::DeliverCopy(_))
 }
 
 /// How many matching messages come before the first that `nth` selects.
