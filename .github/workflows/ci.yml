@@ -35,7 +35,7 @@ jobs:
           printf '#!/bin/sh\nexec %s/gcc --sysroot=/ "$@"\n' "$compilers" >"$compilers/cc"
           chmod +x "$compilers/cc"
           echo "$compilers" >>"$GITHUB_PATH"
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27"
           cache: false
