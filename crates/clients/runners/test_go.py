@@ -1,4 +1,3 @@
-import os
 import shutil
 import sys
 
@@ -25,9 +24,8 @@ IGNORE = "//go:build ignore\n\n"
 
 @pytest.fixture
 def module(repository, require):
-    go = os.environ.get("GO_TOOLCHAINS", "").split(":")[0] or "go"
-    require(go)
-    repository.env.update(PATH=os.path.dirname(shutil.which(go)) + os.pathsep + os.environ["PATH"], GOPROXY="off")
+    require("go")
+    repository.env.update(GOPROXY="off")
     # This language version has no generics, which the client needs.
     repository.write("one/go.mod", "module example.test/one\n\ngo 1.16\n")
     repository.write("one/one.go", "package one\n\nconst Value = 1\n")
@@ -75,12 +73,6 @@ def test_module_and_its_importers_work_as_before(counter):
     counter.write("app/main.go", 'package main\n\nimport _ "example.test/lib/store"\n\nfunc main() {}\n')
     for command in ("go mod tidy", "go mod vendor", "go install ."):
         counter.run(command, folder="app", GOBIN=str(counter.folder / "bin"))
-
-
-def test_default_go_of_the_system_works_too(counter, require):
-    require("go")
-    counter.edit("lib/store/counter.go", *BUG)
-    assert "replica states differ" in counter.run("go test ./...", 1, "lib", PATH=os.environ["PATH"])
 
 
 def test_missing_command_and_second_call_fail(counter):

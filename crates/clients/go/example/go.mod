@@ -1,6 +1,6 @@
 module example
 
-go 1.19
+go 1.27
 
 require whitewater v0.0.0
 

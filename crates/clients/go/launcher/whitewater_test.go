@@ -80,9 +80,7 @@ func TestWhitewater(t *testing.T) {
 			if kind == "raft" {
 				t.Log("not tested: errors that a Raft reports with t.Error; panic instead")
 			}
-			if len(build) == 0 {
-				t.Log("not tested: code that needs the flag -tags or -ldflags, which this Go hides; put it in GOFLAGS")
-			} else if build["-trimpath"] == "true" {
+			if build["-trimpath"] == "true" {
 				t.Log("not tested: code that needs the flag -ldflags, which -trimpath hides; put it in GOFLAGS")
 			}
 			if build["-race"] == "true" {

@@ -1,6 +1,6 @@
 package whitewater
 
-import "sort"
+import "slices"
 
 // Members is a configuration of the cluster. It is joint if there are outgoing voters.
 type Members struct {
@@ -52,8 +52,8 @@ func (m *Members) after(step *ChangeStep) Members {
 	case AddLearner, Demote:
 		result.Learners = append(result.Learners, step.Node)
 	}
-	sort.Ints(result.Voters)
-	sort.Ints(result.Learners)
+	slices.Sort(result.Voters)
+	slices.Sort(result.Learners)
 	return result
 }
 
@@ -73,7 +73,8 @@ func (m *Members) equals(other *Members) bool {
 	if m == nil || other == nil {
 		return m == other
 	}
-	return equal(m.Voters, other.Voters) && equal(m.Outgoing, other.Outgoing) && equal(m.Learners, other.Learners)
+	return slices.Equal(m.Voters, other.Voters) && slices.Equal(m.Outgoing, other.Outgoing) &&
+		slices.Equal(m.Learners, other.Learners)
 }
 
 func (m *Members) clone() *Members {
@@ -82,8 +83,6 @@ func (m *Members) clone() *Members {
 	}
 	return &Members{clone(m.Voters), clone(m.Outgoing), clone(m.Learners)}
 }
-
-// Package slices needs Go 1.21.
 
 func clone(nodes []int) []int { return append([]int(nil), nodes...) }
 
@@ -94,16 +93,4 @@ func without(nodes []int, node int) (others []int) {
 		}
 	}
 	return others
-}
-
-func equal(a, b []int) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i := range a {
-		if a[i] != b[i] {
-			return false
-		}
-	}
-	return true
 }

@@ -311,7 +311,7 @@ func TestPanicKeepsEarlierResponsesOfItsBatch(t *testing.T) {
 	expectPanic(t, got[2], "second")
 }
 
-// Before Go 1.21, and in a build without a module, recover returns nil for this panic.
+// Without a module, or if its go line is below 1.21, recover returns nil for this panic.
 func TestPanicWithNilIsReported(t *testing.T) {
 	got := answers(t, &recorder{do: func(*recorder, *Effects) { panic(nil) }}, start, timer)
 	if len(got) != 2 || !strings.HasPrefix(got[1], `{"panic":"`) || !strings.Contains(got[1], "run_test.go") {

@@ -107,8 +107,6 @@ func Run[S Server](config Config, boot func(*Process) S) {
 		exit("this program needs the deterministic runtime; build it with `go run whitewater/simbuild`")
 	}
 	runtime.GOMAXPROCS(1)
-	// Modules older than Go 1.23 default to timers that ignore the simulated clock.
-	os.Setenv("GODEBUG", os.Getenv("GODEBUG")+",asynctimerchan=0")
 
 	clusters := map[int]*cluster{}
 	program, client := config.Program, config.Client

@@ -30,8 +30,6 @@ var maxTimers = [...]int{briefly: 100, fully: 20_000}
 
 func newScheduler() scheduler {
 	runtime.GOMAXPROCS(1)
-	// Modules older than Go 1.23 default to timers that ignore the simulated clock.
-	os.Setenv("GODEBUG", os.Getenv("GODEBUG")+",asynctimerchan=0")
 	os.SimBeforeChange = beforeFileChange
 	s := &simScheduler{}
 	s.sim = runtime.NewSim(0, func(value any) {

@@ -19,42 +19,10 @@ var (
 
 const mapsPackage = "internal/runtime/maps/"
 
-// release describes what differs between Go releases.
-type release struct {
-	// mapsSuffix ends the names of some files in mapsPackage.
-	mapsSuffix string
-	// hashInit is the function that chooses the hash function and its keys.
-	hashInit patch
-	// hash64 is the start of a call that hashes an 8-byte key, and simHash64 replaces it.
-	hash64, simHash64 string
-	// renames adapts the added files, as pairs of old and new text.
-	renames []string
-}
-
-const supported = "Go 1.25 to 1.27"
-
 const hasher, simHasher = "typ.Hasher(", "m.simHash(typ, "
 
 // fixHash sets fixed keys, and keeps the hash function that does not depend on the processor's features.
 const fixHash = "for i := range hashkey { hashkey[i] = 0x9e3779b97f4a7c15 * uintptr(2*i+1) }; if true { return }"
-
-// releases has an entry for each supported Go 1.N.
-var releases = map[int]release{
-	25: {
-		mapsSuffix: "_swiss",
-		hashInit:   patch{"runtime/alg.go", "func alginit(", "", fixHash},
-		hash64:     hasher, simHash64: simHasher,
-		renames: []string{".get()", "", ".set(nil)", " = nil", ".MapType", ".SwissMapType"},
-	},
-	26: {
-		hashInit: patch{"runtime/alg.go", "func alginit(", "", fixHash},
-		hash64:   hasher, simHash64: simHasher,
-	},
-	27: {
-		hashInit: patch{mapsPackage + "runtime_alg.go", "func AlgInit(", "", fixHash},
-		hash64:   "memHash64Fallback(", simHash64: "m.simHash64(typ, ",
-	},
-}
 
 // patch edits a file of the standard library without changing its line numbers.
 type patch struct {
@@ -125,11 +93,11 @@ var commonPatches = []patch{
 }
 
 // mapPatches make the order of a map depend only on the seed.
-func (r release) mapPatches() []patch {
+func mapPatches() []patch {
 	const maps, table = mapsPackage + "map.go", mapsPackage + "table.go"
-	generic, fast64 := mapsPackage+"runtime"+r.mapsSuffix+".go", mapsPackage+"runtime_fast64"+r.mapsSuffix+".go"
+	const generic, fast64 = mapsPackage + "runtime.go", mapsPackage + "runtime_fast64.go"
 	return []patch{
-		r.hashInit,
+		{mapsPackage + "runtime_alg.go", "func AlgInit(", "", fixHash},
 		{"runtime/rand.go", "func rand(", "", "if s := simOf(getg()); s != nil { return s.mapSeed }"},
 		{"runtime/rand.go", "func maps_rand(", "", "if !InSim() { return 1 }"},
 
@@ -137,7 +105,7 @@ func (r release) mapPatches() []patch {
 		{maps, "", hasher, simHasher},
 		{table, "", hasher, simHasher},
 		{generic, "", hasher, simHasher},
-		{fast64, "", r.hash64, r.simHash64},
+		{fast64, "", "memHash64Fallback(", "m.simHash64(typ, "},
 		{maps, "func (m *Map) PutSlot(", "", "m.simBeforeAssign(typ, key)"},
 		{generic, "func runtime_mapassign(", "", "m.simBeforeAssign(typ, key)"},
 		{fast64, "func runtime_mapassign_fast64ptr(", "", "m.simBeforeAssignPointer(typ, key)"},
@@ -180,13 +148,12 @@ func filePatches() []patch {
 }
 
 // patchedFiles returns the contents of the changed and added files, by their path below the folder src.
-func (r release) patchedFiles(src string) (map[string]string, error) {
-	patches := append(append(filePatches(), commonPatches...), r.mapPatches()...)
+func patchedFiles(src string) (map[string]string, error) {
+	patches := append(append(filePatches(), commonPatches...), mapPatches()...)
 	patches = append(patches, networkPatches()...)
-	renames := strings.NewReplacer(r.renames...)
 	files := map[string]string{
-		"runtime/sim.go":       renames.Replace(runtimeSource),
-		mapsPackage + "sim.go": renames.Replace(mapsSource),
+		"runtime/sim.go":       runtimeSource,
+		mapsPackage + "sim.go": mapsSource,
 		"os/sim.go":            osSource,
 		"syscall/sim.go":       "package syscall\n\nvar SimSynced *bool\n",
 		"net/http/sim.go":      "package http\n\nvar SimMux *ServeMux\n\nvar SimHandle func(string, Handler)\n",

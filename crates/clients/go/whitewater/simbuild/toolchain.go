@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -19,8 +18,11 @@ import (
 // version is Go 1.minor.patch.
 type version struct{ minor, patch int }
 
-// fallbacks replace a toolchain that cannot be patched. The first that the module allows is used.
-var fallbacks = []version{{26, 3}, {27, 3}}
+// supported names the only release of Go that the patches fit.
+const supported = "Go 1.27"
+
+// defaultFallback is a patch release of it, and replaces a toolchain that cannot be patched.
+var defaultFallback = version{27, 5}
 
 var versionPattern = regexp.MustCompile(`^(?:go)?1\.(\d+)(?:\.(\d+))?`)
 
@@ -94,12 +96,10 @@ func chooseToolchain(folder string) (toolchain, map[string]string, error) {
 const installRemedy = "install " + supported + " from https://go.dev/dl and put it first on PATH"
 
 func (t toolchain) patchedFiles() (map[string]string, error) {
-	v, stable := parseVersion(t.GOVERSION)
-	release, ok := releases[v.minor]
-	if !ok || !stable {
+	if v, stable := parseVersion(t.GOVERSION); v.minor != defaultFallback.minor || !stable {
 		return nil, fmt.Errorf("the deterministic runtime needs %s, not %s", supported, t.GOVERSION)
 	}
-	return release.patchedFiles(filepath.Join(t.GOROOT, "src"))
+	return patchedFiles(filepath.Join(t.GOROOT, "src"))
 }
 
 // fallback returns the value of GOTOOLCHAIN that selects a supported toolchain, if the user's own allows a switch.
@@ -113,8 +113,6 @@ func (t toolchain) fallback() (string, error) {
 		return wanted.String(), nil
 	case "path":
 		return wanted.String() + "+path", nil
-	case "": // Before Go 1.21.
-		return "", errors.New("this Go cannot download another; " + installRemedy)
 	}
 	return "", fmt.Errorf("GOTOOLCHAIN=%s forbids switching to %s; set GOTOOLCHAIN=auto, or %s",
 		t.GOTOOLCHAIN, wanted, installRemedy)
@@ -132,18 +130,16 @@ func (t toolchain) fallbackVersion() (version, error) {
 	text, _ := os.ReadFile(file)
 	line := goLinePattern.FindSubmatch(text)
 	if line == nil {
-		return fallbacks[0], nil
+		return defaultFallback, nil
 	}
 	required, _ := parseVersion(string(line[1]))
-	for _, v := range fallbacks {
-		if required.minor == v.minor && required.patch > v.patch {
-			return required, nil
-		}
-		if required.minor <= v.minor {
-			return v, nil
-		}
+	switch {
+	case required.minor > defaultFallback.minor:
+		return required, fmt.Errorf("%s requires Go %s; lower its go line, or update Whitewater", file, line[1])
+	case required.minor == defaultFallback.minor && required.patch > defaultFallback.patch:
+		return required, nil
 	}
-	return required, fmt.Errorf("%s requires Go %s; lower its go line, or update Whitewater", file, line[1])
+	return defaultFallback, nil
 }
 
 // overlayRoot returns a path to the toolchain on which Go accepts an overlay. It accepts none in the module cache,

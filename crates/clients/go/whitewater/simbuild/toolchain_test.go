@@ -10,8 +10,8 @@ import (
 
 func TestSupportedVersions(t *testing.T) {
 	for name, want := range map[string]bool{
-		"go1.25.10": true, "go1.26.0": true, "go1.27.3": true, "go1.26.3-X:nodwarf5": true,
-		"go1.24.9": false, "go1.28.0": false, "go1.27rc1": false, "go1.27-devel_f65692ea56": false, "devel": false,
+		"go1.27.0": true, "go1.27.10": true, "go1.27.3-X:nodwarf5": true,
+		"go1.26.9": false, "go1.28.0": false, "go1.27rc1": false, "go1.27-devel_f65692ea56": false, "devel": false,
 	} {
 		// Only for a supported version does it get as far as reading the sources.
 		_, err := toolchain{GOVERSION: name, GOROOT: t.TempDir()}.patchedFiles()
@@ -31,20 +31,20 @@ func writeFile(t *testing.T, name, text string) string {
 
 func TestFallback(t *testing.T) {
 	for _, c := range []struct{ setting, module, workspace, want string }{
-		{"auto", "", "", "go1.26.3 <nil>"},
-		{"auto", "go 1.19", "", "go1.26.3 <nil>"},
-		{"auto", "// go 1.28\ngo 1.26 // why\r\ntoolchain go1.28.0", "", "go1.26.3 <nil>"},
-		{"auto", "go 1.26.10", "", "go1.26.10 <nil>"},
-		{"auto", "go 1.27rc1", "", "go1.27.3 <nil>"},
-		{"auto", "go 1.25", "go 1.27.5", "go1.27.5 <nil>"},
+		{"auto", "", "", "go1.27.5 <nil>"},
+		{"auto", "go 1.19", "", "go1.27.5 <nil>"},
+		{"auto", "// go 1.28\ngo 1.26 // why\r\ntoolchain go1.28.0", "", "go1.27.5 <nil>"},
+		{"auto", "go 1.27.10", "", "go1.27.10 <nil>"},
+		{"auto", "go 1.26.10", "", "go1.27.5 <nil>"},
+		{"auto", "go 1.27rc1", "", "go1.27.5 <nil>"},
+		{"auto", "go 1.25", "go 1.27.7", "go1.27.7 <nil>"},
 		{"auto", "go 1.28", "", "go.mod requires Go 1.28; lower its go line"},
 		{"auto", "go 1.25", "go 1.28.1", "go.work requires Go 1.28.1"},
-		{"go1.28.0+auto", "go 1.25", "", "go1.26.3 <nil>"},
-		{"path", "go 1.25", "", "go1.26.3+path <nil>"},
-		{"local+path", "go 1.25", "", "go1.26.3+path <nil>"},
-		{"local", "go 1.25", "", "GOTOOLCHAIN=local forbids switching to go1.26.3"},
+		{"go1.28.0+auto", "go 1.25", "", "go1.27.5 <nil>"},
+		{"path", "go 1.25", "", "go1.27.5+path <nil>"},
+		{"local+path", "go 1.25", "", "go1.27.5+path <nil>"},
+		{"local", "go 1.25", "", "GOTOOLCHAIN=local forbids switching to go1.27.5"},
 		{"go1.28.0", "go 1.25", "", "GOTOOLCHAIN=go1.28.0 forbids"},
-		{"", "go 1.19", "", "cannot download another"},
 	} {
 		tools := toolchain{GOTOOLCHAIN: c.setting, GOWORK: "off"}
 		if c.module != "" {

@@ -27,7 +27,7 @@ func PanicError(value any) error {
 // GoexitError describes a call that has not returned, although recover has returned nil. It must be called on its goroutine.
 func GoexitError() error {
 	trace := string(debug.Stack())
-	// In a build without a module, and before Go 1.21, panic(nil) looks the same to recover.
+	// Without a module, or if its go line is below 1.21, panic(nil) looks the same to recover.
 	if !strings.Contains(trace, "\nruntime.Goexit(") {
 		return PanicError(nil)
 	}

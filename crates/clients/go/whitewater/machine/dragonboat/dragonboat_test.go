@@ -129,19 +129,6 @@ func TestWrongSpecIsExplained(t *testing.T) {
 	expectText(t, errorOf(withApplied), "Spec.Applied is set")
 }
 
-// causes is no error itself, because the vet of Go 1.19 would reject its method.
-type causes []error
-
-func (c causes) Unwrap() []error { return c }
-
-// join is like errors.Join, which Go 1.19 lacks.
-func join(parts ...error) error {
-	return &struct {
-		error
-		causes
-	}{parts[0], parts}
-}
-
 type caused struct{ cause error }
 
 func (c caused) Error() string { return "save" }
@@ -150,19 +137,19 @@ func (c caused) Cause() error  { return c.cause }
 func TestOnlyV4RecognizesAWrappedError(t *testing.T) {
 	stopped, other := errors.New(stoppedText), errors.New("busy")
 	for err, want := range map[error]string{
-		nil:                             "false false",
-		stopped:                         "true true",
-		fmt.Errorf("save: %w", stopped): "false true",
-		fmt.Errorf("save: %v", stopped): "false false",
-		caused{stopped}:                 "false true",
-		join(stopped):                   "false true",
-		join(other, caused{stopped}):    "false true",
-		caused{join(other, stopped)}:    "false true",
-		join(other, other):              "false false",
+		nil:                                 "false false",
+		stopped:                             "true true",
+		fmt.Errorf("save: %w", stopped):     "false true",
+		fmt.Errorf("save: %v", stopped):     "false false",
+		caused{stopped}:                     "false true",
+		errors.Join(stopped):                "false true",
+		errors.Join(other, caused{stopped}): "false true",
+		caused{errors.Join(other, stopped)}: "false true",
+		errors.Join(other, other):           "false false",
 	} {
 		expectText(t, fmt.Sprint(api{isV3: true}.recognizes(err, stoppedText), api{}.recognizes(err, stoppedText)), want)
 	}
-	expectText(t, explainJoined(join(other, stopped)), "on its own")
+	expectText(t, explainJoined(errors.Join(other, stopped)), "on its own")
 }
 
 func TestJoinedErrorNeedsARecentErrorsModule(t *testing.T) {
