@@ -45,7 +45,7 @@ jobs:
         with:
           python-version: "3.15"
       - name: Build
-        # `whitewater init` tells new crates where Whitewater comes from, so the command has to know its repository.
+        # `whitewater new` tells new crates where Whitewater comes from, so the command has to know its repository.
         run: |
           export WHITEWATER_REPOSITORY="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
           rustup target add "$TARGET"

@@ -203,7 +203,6 @@ fn dispatch(
         CliCommand::Check(args) => commands::check::check(args, global_args, program, systems, stop_flag),
         CliCommand::Judge(args) => commands::judge::judge(args, global_args),
         CliCommand::New(args) => commands::new::new_command(args, program, systems),
-        CliCommand::Init(args) => commands::new::init(&args.name, &args.dependency),
         CliCommand::Refresh(args) => commands::refresh::refresh(args, global_args, program),
         CliCommand::List(args) => commands::list::list(args, global_args, systems),
         CliCommand::Manual(args) => commands::manual::manual(args, global_args, program),

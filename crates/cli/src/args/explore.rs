@@ -30,9 +30,6 @@ pub(crate) struct ExploreArgs {
     /// Max duplicated messages [default: unlimited; 0 for a system without fingerprints]
     #[arg(long, value_name = "N", value_hint = ValueHint::Other)]
     pub(crate) copies: Option<u8>,
-    /// Accepted for compatibility: the search always covers any number of lost messages
-    #[arg(long, hide = true, value_name = "N", value_hint = ValueHint::Other)]
-    pub(crate) losses: Option<u8>,
     /// Max events per schedule
     #[arg(long, value_name = "N", value_hint = ValueHint::Other)]
     pub(crate) steps: Option<u8>,

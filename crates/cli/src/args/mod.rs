@@ -8,10 +8,10 @@ pub(crate) mod exemptions;
 mod explore;
 mod github;
 mod groups;
-mod init;
 mod overview;
 mod project;
 mod runs;
+mod rust_crate;
 mod shard;
 mod test;
 mod tools;
@@ -22,12 +22,12 @@ pub(crate) use component::TestCommand;
 pub(crate) use explore::ExploreArgs;
 pub(crate) use github::GithubEnv;
 pub(crate) use groups::{OverrideArgs, RunOutputArgs, RunSelector, SharedRunArgs, SingleRunArgs, ThreadArgs};
-pub(crate) use init::{DependencyArgs, InitArgs, parse_crate_name};
 pub(crate) use overview::with_compact_help;
 pub(crate) use runs::{
     ExportArgs, ExportFormat, FuzzArgs, MergeArgs, ReplayArgs, ReportArgs, RunCommandArgs, ShrinkArgs,
     WhyArgs,
 };
+pub(crate) use rust_crate::{DependencyArgs, parse_crate_name};
 pub(crate) use test::TestArgs;
 pub(crate) use tools::{
     BugZooArgs, CAMPAIGN_SCENARIO_DIR, CheckArgs, CompletionsArgs, EXPLAINED_RUNS_PER_BUG, JudgeArgs,
@@ -145,9 +145,6 @@ pub(crate) enum CliCommand {
     /// Create a scenario or a project, or add a test to an existing repository
     #[command(after_help = examples::NEW_HELP)]
     New(NewArgs),
-    /// Create a Rust crate that tests your own Raft, as `new NAME --language rust` does
-    #[command(hide = true)]
-    Init(InitArgs),
     /// Replace the clients that were copied into the project with those of this release
     #[command(after_help = examples::REFRESH_HELP)]
     Refresh(RefreshArgs),
@@ -217,7 +214,6 @@ impl CliCommand {
             | Self::Report(_)
             | Self::Export(_)
             | Self::New(_)
-            | Self::Init(_)
             | Self::Refresh(_)
             | Self::Check(_)
             | Self::Judge(_)
@@ -243,7 +239,6 @@ impl CliCommand {
             Self::Test(_)
             | Self::Merge(_)
             | Self::New(_)
-            | Self::Init(_)
             | Self::Refresh(_)
             | Self::Check(_)
             | Self::Judge(_)
@@ -278,7 +273,6 @@ impl CliCommand {
             Self::Check(check) => Some(&mut check.changes),
             Self::Merge(_)
             | Self::New(_)
-            | Self::Init(_)
             | Self::Refresh(_)
             | Self::Judge(_)
             | Self::List(_)

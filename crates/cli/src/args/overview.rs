@@ -108,9 +108,7 @@ fn affects(option: &str, subcommand: &str) -> bool {
             matches!(subcommand, "run" | "fuzz" | "test" | "merge" | "replay" | "why" | "shrink" | "list")
         }
         "progress" => matches!(subcommand, "run" | "fuzz" | "test" | "explore" | "report" | "zoo"),
-        "color" => {
-            !matches!(subcommand, "new" | "init" | "refresh" | "report" | "export" | "schema" | "completions")
-        }
+        "color" => !matches!(subcommand, "new" | "refresh" | "report" | "export" | "schema" | "completions"),
         "known-failure" | "no-known-failures" => subcommand != "explore",
         _ => true,
     }
@@ -125,9 +123,8 @@ mod tests {
 
     #[test]
     fn every_command_is_in_one_group() {
-        let mut grouped = Vec::from_iter(
-            EVERYDAY_COMMANDS.iter().map(|(name, _)| *name).chain(OTHER_COMMANDS).chain(["init"]),
-        );
+        let mut grouped =
+            Vec::from_iter(EVERYDAY_COMMANDS.iter().map(|(name, _)| *name).chain(OTHER_COMMANDS));
         grouped.sort_unstable();
         let command = CliArgs::command();
         let names = BTreeSet::from_iter(command.get_subcommands().map(Command::get_name));

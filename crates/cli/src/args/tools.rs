@@ -3,7 +3,7 @@
 
 use crate::args::choices::{Language, ListTopic, SchemaFormat, SchemaKind};
 use crate::args::groups::{OutputArgs, OverrideArgs, ThreadArgs};
-use crate::args::init::DependencyArgs;
+use crate::args::rust_crate::DependencyArgs;
 use crate::args::values::parse_bool;
 use clap::{Args as ClapArgs, ValueHint};
 use clap_complete::Shell;

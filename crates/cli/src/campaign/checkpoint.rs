@@ -35,18 +35,9 @@ pub(crate) fn load(
     let checkpoint = match read_generated_file(&file) {
         Err(error) if error.kind() == ErrorKind::NotFound => Err("there is no checkpoint".to_owned()),
         Err(error) => Err(error.to_string()),
-        Ok(text) if is_legacy_checkpoint(&text) => {
-            Err("an older version wrote it, so it cannot be verified".to_owned())
-        }
         Ok(text) => restore_report(&text, program, capsule_path),
     };
     verify_checkpoint(checkpoint?, current_report, retried_capsules)
-}
-
-/// Returns true if the checkpoint is in the old format, whose first line is a hash of the
-/// executable. That format does not identify the system under test.
-fn is_legacy_checkpoint(text: &str) -> bool {
-    text.split_once('\n').is_some_and(|(hash, _)| u64::from_str_radix(hash, 16).is_ok())
 }
 
 fn verify_checkpoint(

@@ -2,7 +2,7 @@
 
 use crate::error::CliError;
 use crate::files::read;
-use crate::output::{eprint, write_error};
+use crate::output::write_error;
 use crate::project::TestedPart;
 use crate::project::test_id::go_test_functions;
 use std::path::{Path, absolute};
@@ -25,7 +25,6 @@ pub(super) struct GoTest<'a> {
 impl GoTest<'_> {
     /// Writes `executable`, and returns the arguments that start the test.
     pub(super) fn build(&self, executable: &Path) -> Result<Vec<String>, CliError> {
-        self.warn_of_outdated_launcher();
         let function = self.select_function()?;
         let failed = |error| write_error("the Go client to a temporary folder", &error);
         let (folder, executable) =
@@ -73,17 +72,6 @@ impl GoTest<'_> {
             .with_help("give each call of Serve or Run a file of its own"));
         }
         Ok(argv)
-    }
-
-    /// The launcher of commit 526b52bb drops the user's own flags, so a test of another setup could pass.
-    fn warn_of_outdated_launcher(&self) {
-        let launcher = self.file.with_file_name("whitewater_test.go");
-        if read(&launcher).is_ok_and(|text| text.contains("func whitewaterBuildTags(")) {
-            eprint(format_args!(
-                "not tested: your own flags of `go test`, which the outdated {} drops; delete it and run `whitewater new .`",
-                launcher.display()
-            ));
-        }
     }
 
     /// Runs the test without input, so that each call of the client announces itself and returns.

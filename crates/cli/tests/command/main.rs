@@ -29,7 +29,6 @@ mod foreign_files;
 #[cfg(test)]
 #[cfg(unix)]
 mod identity;
-mod init;
 mod linearizability;
 #[cfg(test)]
 mod machine;
@@ -53,6 +52,7 @@ mod refresh;
 #[cfg(test)]
 mod released_files;
 mod replay;
+mod rust_crate;
 mod samples;
 mod scenario_discovery;
 mod shrink;

@@ -199,8 +199,8 @@ fn subcommands() -> Vec<String> {
     let sections = Vec::from_iter(text.split("\n\n"));
     let everyday = sections[2].lines().filter_map(|line| line.split_whitespace().next());
     let names: Vec<&str> =
-        everyday.chain(sections[3].trim_start_matches("Also: ").split(", ")).chain(["init", ""]).collect();
-    assert!(names.len() >= 21, "{names:?}");
+        everyday.chain(sections[3].trim_start_matches("Also: ").split(", ")).chain([""]).collect();
+    assert!(names.len() >= 20, "{names:?}");
     names.into_iter().map(str::to_owned).collect()
 }
 
@@ -252,7 +252,6 @@ fn option_is_listed_only_where_it_has_an_effect_but_is_accepted_everywhere() {
     for (option, expected) in [
         ("--step-timeout", "run fuzz replay why report check test explore shrink export"),
         ("--store", "fuzz replay why check test shrink"),
-        ("--losses", ""),
     ] {
         let mut names = subcommands();
         names.retain(|name| help_text(name, "--help", "80").contains(&format!("{option} <")));
@@ -260,7 +259,7 @@ fn option_is_listed_only_where_it_has_an_effect_but_is_accepted_everywhere() {
     }
     let folder = temp_dir("hidden-options");
     assert_exit(&folder, "--store x -v schema --step-timeout 1s --color never --no-project", 0);
-    assert_exit(&folder, "explore --losses 1 --no-known-failures --timeouts 0", 0);
+    assert_exit(&folder, "explore --no-known-failures --timeouts 0", 0);
     assert!(assert_exit(&folder, "--color always run first-leader", 0).0.contains('\u{1b}'));
 }
 
@@ -309,10 +308,7 @@ fn every_example_in_the_help_runs() {
         for command in example_setup(&subcommand) {
             assert_exit(&folder, command, command.contains("--bug").into());
         }
-        assert!(
-            subcommand == "init" || text.contains(&format!("Examples:\n  whitewater {subcommand}")),
-            "{text}"
-        );
+        assert!(text.contains(&format!("Examples:\n  whitewater {subcommand}")), "{text}");
         for example in text.lines().filter_map(|line| line.strip_prefix("  whitewater ")) {
             let should_fail = example.contains("--bug") && subcommand != "zoo"
                 || example.starts_with("replay")

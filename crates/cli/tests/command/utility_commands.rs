@@ -178,9 +178,7 @@ fn shell_completions_include_commands_options_and_bug_names() {
         "names are offered, not files"
     );
     let fish_script = stdout(&whitewater(&["completions", "fish"]));
-    for (subcommand, expected_word) in
-        [("export", "svg"), ("list", "bugs"), ("completions", "zsh"), ("init", "")]
-    {
+    for (subcommand, expected_word) in [("export", "svg"), ("list", "bugs"), ("completions", "zsh")] {
         let prefix =
             format!("complete -c whitewater -n \"__fish_whitewater_using_subcommand {subcommand}; and not ");
         let completion =

@@ -9,8 +9,6 @@ mod project;
 mod rust_crate;
 pub(crate) mod write;
 
-pub(crate) use rust_crate::init;
-
 use crate::args::choices::Language;
 use crate::args::{NewArgs, parse_crate_name, parse_scenario_name};
 use crate::commands::new::existing::{Sources, add_test, create_lab_project};
@@ -74,7 +72,7 @@ pub(crate) fn new_command(args: &NewArgs, program: &str, systems: &[SystemEntry]
         let name = parse_crate_name(&args.name).map_err(|reason| {
             CliError::usage(format!("`{}` cannot name a crate", args.name)).with_help(reason)
         })?;
-        return init(&name, &args.dependency);
+        return rust_crate::create(&name, &args.dependency);
     }
     if let Some(language) = args.language {
         return create_project(args, language, program).map(|()| Exit::Held);

@@ -149,7 +149,7 @@ fn select_template(
             Err(CliError::usage(format!("`--kit {kit}` supports Python, Go and Rust, but not Java"))
                 .with_help(help))
         }
-        (Language::Rust, None) => unreachable!("`init` writes the crate for a Raft in Rust"),
+        (Language::Rust, None) => unreachable!("`rust_crate` writes the crate for a Raft in Rust"),
         (Language::Python, Some(MACHINE_KIT)) => Ok(PYTHON_MACHINE_TEMPLATE),
         (Language::Go, Some(MACHINE_KIT)) => Ok(GO_MACHINE_TEMPLATE),
         (Language::Rust, Some(MACHINE_KIT)) => Ok(RUST_MACHINE_TEMPLATE),

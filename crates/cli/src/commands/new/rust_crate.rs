@@ -1,4 +1,4 @@
-//! `new --language rust` and `init`: write a crate in which users test their own Raft.
+//! `new --language rust`: writes a crate in which users test their own Raft.
 //!
 //! The templates are in `templates/`. The crate `whitewater` builds and tests them.
 
@@ -29,9 +29,8 @@ const TEMPLATE_FILES: [(&str, &str); 5] = [
     ("scenarios/first.json", include_str!("../../../templates/first.json")),
 ];
 
-/// Runs the `whitewater init` subcommand: writes the new crate, and prints the commands for
-/// testing it.
-pub(crate) fn init(name: &str, dependency: &DependencyArgs) -> Result<Exit, CliError> {
+/// Writes the new crate, and prints the commands for testing it.
+pub(super) fn create(name: &str, dependency: &DependencyArgs) -> Result<Exit, CliError> {
     let source = dependency_source(dependency, "whitewater")?;
     create_crate(name, &source)?;
     let mut output = Output::open(None, ColorMode::Never)?;

@@ -58,14 +58,11 @@ fn go_test_always_has_one_launcher() {
 }
 
 #[test]
-fn launcher_that_would_hide_a_failure_is_bypassed_or_named() {
+fn launcher_that_would_hide_a_failure_is_bypassed() {
     let launcher = "//go:build slow\n\npackage kv\n\nconst whitewaterTests = \"whitewater_*_test.go\"\n\
-        func TestWhitewater(t *testing.T) {}\nfunc whitewaterBuildTags() {}\n";
+        func TestWhitewater(t *testing.T) {}\n";
     let project = repository("hidden-launcher", &[("a.go", FSM), ("whitewater_test.go", launcher)]);
     assert_contains(&project.run(&["new", "."], 0), "test --machine whitewater_machine_test.go");
-    project.write("whitewater_machine_test.go", "package kv");
-    let output = project.run(&["test", "--machine", "whitewater_machine_test.go"], 2);
-    assert_contains(&output, "not tested: your own flags of `go test`");
 }
 
 #[test]

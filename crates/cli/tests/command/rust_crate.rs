@@ -1,4 +1,4 @@
-//! Tests that `whitewater init` creates a crate and never overwrites existing files. The generated
+//! Tests that `new --language rust` creates a crate and never overwrites existing files. The generated
 //! crate is tested in `crates/whitewater`, and against the packaged crates by `make packages`.
 
 use crate::common::{cli_command, stderr, stdout, temp_dir};
@@ -8,8 +8,12 @@ use std::process::Output;
 
 const REPO_ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
-fn run_init(folder: &Path, args: &[&str]) -> Output {
-    cli_command(&["init"]).args(args).current_dir(folder).output().expect("the command starts")
+fn run_new(folder: &Path, args: &[&str]) -> Output {
+    cli_command(&["new", "--language", "rust"])
+        .args(args)
+        .current_dir(folder)
+        .output()
+        .expect("the command starts")
 }
 
 /// Lists the files under `folder`, recursively.
@@ -20,9 +24,9 @@ fn list_files(folder: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
-fn init_creates_the_named_crate_and_prints_the_next_steps() {
-    let folder = temp_dir("init");
-    let output = run_init(&folder, &["etcd-test"]);
+fn new_creates_the_named_crate_and_prints_the_next_steps() {
+    let folder = temp_dir("rust-crate");
+    let output = run_new(&folder, &["etcd-test"]);
     assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
     assert!(stdout(&output).ends_with("\n\n  cd etcd-test\n  cargo test\n"), "{}", stdout(&output));
     let file_contents: Vec<String> =
@@ -36,9 +40,9 @@ fn init_creates_the_named_crate_and_prints_the_next_steps() {
 }
 
 #[test]
-fn new_with_language_rust_does_what_init_does() {
+fn raft_is_the_default_kit() {
     let created_by = |args: &[&str]| {
-        let folder = temp_dir("init-by-new");
+        let folder = temp_dir("rust-crate-kit");
         let output =
             cli_command(args).args(["--git", "https://example.com/w"]).current_dir(&folder).output().unwrap();
         let mut files =
@@ -47,17 +51,16 @@ fn new_with_language_rust_does_what_init_does() {
         (output.status.code(), stdout(&output), files)
     };
     for name in ["mine", "build", "9lives"] {
-        let expected = created_by(&["init", name]);
-        assert_eq!(created_by(&["new", name, "--language", "rust"]), expected);
+        let expected = created_by(&["new", name, "--language", "rust"]);
         assert_eq!(created_by(&["new", name, "--language", "rust", "--kit", "raft"]), expected);
     }
 }
 
 #[test]
-fn init_uses_the_given_git_or_path_dependency() {
-    let folder = temp_dir("init-source");
+fn new_uses_the_given_git_or_path_dependency() {
+    let folder = temp_dir("rust-crate-source");
     let dependency_line = |crate_name: &str, args: &[&str]| {
-        let output = run_init(&folder, &[&[crate_name], args].concat());
+        let output = run_new(&folder, &[&[crate_name], args].concat());
         assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
         let manifest = fs::read_to_string(folder.join(crate_name).join("Cargo.toml")).unwrap();
         manifest.lines().find(|line| line.starts_with("whitewater = ")).unwrap().to_owned()
@@ -77,8 +80,8 @@ fn init_uses_the_given_git_or_path_dependency() {
 }
 
 #[test]
-fn init_rejects_existing_or_invalid_names_and_writes_nothing() {
-    let folder = temp_dir("init-refused");
+fn new_rejects_existing_or_invalid_names_and_writes_nothing() {
+    let folder = temp_dir("rust-crate-refused");
     fs::create_dir(folder.join("mine")).unwrap();
     fs::write(folder.join("file"), "").unwrap();
     for (args, expected_code, message) in [
@@ -90,7 +93,7 @@ fn init_rejects_existing_or_invalid_names_and_writes_nothing() {
         (&["whitewater"], 2, "names that start with `whitewater` are reserved; choose another name"),
         (&["new", "--path", "mine"], 2, "error: mine does not contain the crate whitewater; pass a checkout"),
     ] {
-        let output = run_init(&folder, args);
+        let output = run_new(&folder, args);
         assert_eq!(output.status.code(), Some(expected_code), "{args:?}");
         assert!(stderr(&output).contains(message), "{}", stderr(&output));
     }
@@ -99,8 +102,8 @@ fn init_rejects_existing_or_invalid_names_and_writes_nothing() {
 
 #[test]
 #[cfg(target_os = "linux")]
-fn init_in_an_unwritable_folder_exits_with_74() {
-    let output = run_init(Path::new("/proc"), &["mine"]);
+fn new_in_an_unwritable_folder_exits_with_74() {
+    let output = run_new(Path::new("/proc"), &["mine"]);
     assert_eq!(output.status.code(), Some(74));
     assert!(stderr(&output).starts_with("error: cannot create the folder mine: "), "{}", stderr(&output));
     assert!(stderr(&output).ends_with("; run the command in a writable folder\n"));

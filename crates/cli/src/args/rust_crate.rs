@@ -1,16 +1,7 @@
-//! The arguments of `init`.
+//! The arguments that `new` has for a Rust crate.
 
 use clap::{Args, ValueHint};
 use std::path::PathBuf;
-
-#[derive(Debug, Args)]
-pub(crate) struct InitArgs {
-    /// Name of the crate, its folder and the system: a to z, 0 to 9 and dashes, beginning with a letter
-    #[arg(value_parser = parse_crate_name, value_hint = ValueHint::Other)]
-    pub(crate) name: String,
-    #[command(flatten)]
-    pub(crate) dependency: DependencyArgs,
-}
 
 /// Where a Rust project gets Whitewater's crates.
 #[derive(Debug, Args)]
