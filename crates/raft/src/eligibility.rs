@@ -30,7 +30,7 @@ impl<C: Clone> Node<C> {
 
     #[inline]
     pub(crate) fn note_committed_entry(&mut self, term: Term, index: Index) {
-        if self.tracks_commits() && self.feature_rules.requires_committed_term {
+        if self.tracks_commits() && self.rules.requires_committed_term {
             self.required_log.committed_entry = self.required_log.committed_entry.max((term, index));
         }
     }
@@ -44,7 +44,7 @@ impl<C: Clone> Node<C> {
         let RequiredLog { at_admission, commit_index, committed_entry } = self.required_log;
         log_end.1 >= commit_index
             && log_end >= committed_entry
-            && (self.feature_rules.may_vote_for)(log_end, at_admission)
+            && (self.rules.may_vote_for)(log_end, at_admission)
     }
 
     /// Returns true if the log in this request for a vote or a pre-vote has all that this node requires.
@@ -59,7 +59,7 @@ impl<C: Clone> Node<C> {
     /// Returns true if this node may start an election. `is_transfer` says that the leader has asked for it.
     pub(crate) fn may_campaign(&self, is_transfer: bool) -> bool {
         let configs = || self.config_history.configs_in_effect_from(self.state.commit_index);
-        (self.has_required_log() || !(self.feature_rules.checks_own_log)(is_transfer))
+        (self.has_required_log() || !(self.rules.checks_own_log)(is_transfer))
             && (!self.features.members || (self.rules.may_stand)(&self.state, configs()))
     }
 }

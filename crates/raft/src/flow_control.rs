@@ -46,7 +46,7 @@ impl<C: Clone> Node<C> {
     /// Sends every follower a heartbeat, with only such entries as it has not been sent yet.
     #[inline(never)]
     pub(crate) fn broadcast_paced_heartbeat(&mut self, out: &mut impl Effects<C>) {
-        if self.feature_rules.heartbeat_repeats_entries {
+        if self.rules.heartbeat_repeats_entries {
             self.rewind_followers();
         }
         if self.retained_log.is_some()
@@ -131,7 +131,7 @@ impl<C: Clone> Node<C> {
             if self.is_responsive(peer) {
                 return self.send_snapshot(peer_slot, out);
             }
-        } else if is_copy_due || self.feature_rules.heartbeat_repeats_chunk {
+        } else if is_copy_due || self.rules.heartbeat_repeats_chunk {
             self.send_snapshot(peer_slot, out);
         }
         // While probing, the leader takes a rejection of this heartbeat as stale. An acceptance replaces a lost
@@ -201,7 +201,7 @@ impl<C: Clone> Node<C> {
             self.state.voters.iter().zip(&self.state.progress).filter(|(peer, _)| **peer != self.state.id);
         let needed_indexes = followers.flat_map(|(peer, progress)| {
             let is_catching_up = self.snapshot_transfers.sent_to(*peer).is_some();
-            let is_active = (self.feature_rules.retains_entries)(is_catching_up, self.is_responsive(*peer));
+            let is_active = (self.rules.retains_entries)(is_catching_up, self.is_responsive(*peer));
             let snapshot_index = self.snapshot_in_flight_to(*peer).map(|snapshot| snapshot.last_index);
             // Entries in flight may be lost. While probing, matchIndex says nothing about what is missing.
             let match_index = (progress.mode == Mode::Replicate).then_some(progress.match_index);

@@ -95,7 +95,7 @@ impl<C: Clone> Node<C> {
         let State { log, commit_index, last_applied, .. } = &mut self.state;
         let mut sendable_snapshot = snapshot;
         if keep_tail && log.last_index() > snapshot.last_index {
-            sendable_snapshot = (self.feature_rules.snapshot_after_install)(snapshot, *log.snapshot());
+            sendable_snapshot = (self.rules.snapshot_after_install)(snapshot, *log.snapshot());
         }
         log.compact_to(sendable_snapshot, keep_tail);
         (*commit_index, *last_applied) = (snapshot.last_index.max(*commit_index), snapshot.last_index);

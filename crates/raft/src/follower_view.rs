@@ -7,7 +7,7 @@ use crate::effects::Effects;
 use crate::link::Link;
 use crate::node::Node;
 use crate::progress::{Mode, Progress};
-use crate::rules::FeatureRules;
+use crate::rules::Rules;
 use crate::types::Index;
 
 /// Less than this part of the window costs about as much as the heartbeat that asks for it, so its copies need no backoff. It is
@@ -33,7 +33,7 @@ pub(crate) struct FollowerView<'a, C> {
     link: Option<&'a mut Link>,
     last_index: Index,
     window_bytes: u64,
-    rules: &'a FeatureRules<C>,
+    rules: &'a Rules<C>,
     /// False if the node has a planted bug, which breaks the invariants on purpose.
     #[cfg(debug_assertions)]
     is_checked: bool,
@@ -47,7 +47,7 @@ impl<C> Node<C> {
             link: self.links.get_mut(slot),
             last_index: self.state.log.last_index(),
             window_bytes: self.features.max_bytes_in_flight,
-            rules: &self.feature_rules,
+            rules: &self.rules,
             #[cfg(debug_assertions)]
             is_checked: self.invariant_checker.is_enabled(),
         }

@@ -35,7 +35,6 @@ impl<C: Hash> Hash for Node<C> {
             is_in_step: _,
             // Static settings are not hashed.
             rules: _,
-            feature_rules: _,
             send_window: _,
             snapshot_every: _,
             features: _,

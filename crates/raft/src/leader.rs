@@ -191,7 +191,7 @@ impl<C: Clone> Node<C> {
         }
         if has_advanced {
             self.advance_commit(out);
-            let timeout_heartbeats = self.feature_rules.snapshot_patience;
+            let timeout_heartbeats = self.rules.snapshot_patience;
             self.snapshot_transfers.record_follower_progress(
                 self.state.voters[peer_slot],
                 match_index,

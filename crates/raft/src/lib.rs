@@ -263,6 +263,6 @@ pub use crate::progress::PartialSnapshot;
 pub use crate::progress::{Mode, Progress};
 pub use crate::reconfigure::MembershipError;
 #[doc(hidden)]
-pub use crate::rules::{BackUp, FeatureRules, Install, Rules, Splice, View};
+pub use crate::rules::{BackUp, Install, Rules, Splice, View};
 pub use crate::state::State;
 pub use crate::types::{Config, Entry, HardState, Index, NodeId, Role, Snapshot, Stored, Term};

@@ -47,8 +47,7 @@ impl<C: Clone> Node<C> {
         out: &mut impl Effects<C>,
     ) {
         let has_requested_pre_votes = !self.granted_pre_votes.is_empty();
-        let is_awaiting_pre_votes =
-            has_requested_pre_votes && (self.feature_rules.awaits_pre_votes)(&self.state);
+        let is_awaiting_pre_votes = has_requested_pre_votes && (self.rules.awaits_pre_votes)(&self.state);
         if is_awaiting_pre_votes
             && (self.rules.admit_pre_vote)(&self.rule_view(from, message), &self.granted_pre_votes)
         {

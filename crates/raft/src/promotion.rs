@@ -22,7 +22,7 @@ impl<C: Clone> Node<C> {
             round.learner == learner
                 && round.is_finished
                 && !self.is_older_than(round, ROUND_VALID_TIMEOUTS)
-                && (self.is_lag_within(progress, round.lag, out) || !self.feature_rules.limits_learner_lag)
+                && (self.is_lag_within(progress, round.lag, out) || !self.rules.limits_learner_lag)
         };
         let has_caught_up = (self.rules.has_caught_up)(progress, self.state.commit_index)
             || self.catch_up_rounds.iter().any(keeps_up);

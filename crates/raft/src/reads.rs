@@ -71,7 +71,7 @@ impl<C: Clone> Node<C> {
         let members = &self.state.members;
         let voters = members.voters.union(members.outgoing);
         for &node in &self.state.voters {
-            if node != self.state.id && (self.feature_rules.counts_for_reads)(members, voters, node) {
+            if node != self.state.id && (self.rules.counts_for_reads)(members, voters, node) {
                 self.send_extension(node, Extension::Heartbeat { round: self.reads.round }, out);
             }
         }
@@ -80,7 +80,7 @@ impl<C: Clone> Node<C> {
     fn is_read_quorum(&self, nodes: NodeSet) -> bool {
         self.voter_sets().all(|voters| {
             let counts_toward_quorum =
-                |node: &NodeId| (self.feature_rules.counts_for_reads)(&self.state.members, voters, *node);
+                |node: &NodeId| (self.rules.counts_for_reads)(&self.state.members, voters, *node);
             nodes.iter().filter(counts_toward_quorum).count() >= (self.rules.read_quorum)(voters.len())
         })
     }
@@ -89,7 +89,7 @@ impl<C: Clone> Node<C> {
     /// for it. Otherwise starts a new round to renew the lease, if leases are enabled.
     pub(crate) fn resend_or_renew_round(&mut self, out: &mut impl Effects<C>) {
         if self.reads.has_pending() && !self.reads.confirmed_by.is_empty() {
-            self.reads.sent_at = (self.feature_rules.round_start)(self.reads.sent_at, self.now);
+            self.reads.sent_at = (self.rules.round_start)(self.reads.sent_at, self.now);
             self.send_read_round(out);
         } else if self.features.lease_drift.is_some() {
             // A new round has a later send time, and so gives a longer lease. An open one counts while it can give any.

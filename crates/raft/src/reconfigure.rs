@@ -231,7 +231,7 @@ impl<C: Clone> Node<C> {
         if members != self.state.members {
             let mut peers = members.all_nodes();
             if is_rollback {
-                peers = (self.feature_rules.peers_after_rollback)(peers, self.state.members.all_nodes());
+                peers = (self.rules.peers_after_rollback)(peers, self.state.members.all_nodes());
             }
             self.state.members = members;
             self.rebuild_peers(peers);

@@ -49,7 +49,7 @@ impl<C: Clone> Node<C> {
     /// Records that this follower has rejected a request of its leader, which will now send what it lacks.
     pub(crate) fn note_lag(&mut self) {
         // With PreVote, the nodes that hear the leader keep this one from starting a term.
-        if self.tracks_commits() && !self.features.pre_vote && self.feature_rules.awaits_slow_leader {
+        if self.tracks_commits() && !self.features.pre_vote && self.rules.awaits_slow_leader {
             self.slow_quorum.lagging_term = self.state.current_term;
         }
     }

@@ -118,8 +118,7 @@ impl<C: Clone> Node<C> {
         // A late reply must not restart a snapshot that the follower has acknowledged.
         let needs_snapshot = |peer_slot: &usize| self.state.progress[*peer_slot].match_index < last_index;
         let Some(peer_slot) = self.state.slot(from).filter(needs_snapshot) else { return };
-        let partial_snapshot =
-            self.snapshot_transfers.record_chunk_reply(from, self.feature_rules.snapshot_patience);
+        let partial_snapshot = self.snapshot_transfers.record_chunk_reply(from, self.rules.snapshot_patience);
         // A reply about a different snapshot shows that the follower is alive, but its chunk count does
         // not apply to the snapshot being sent.
         let Some(partial_snapshot) =

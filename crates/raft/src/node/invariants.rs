@@ -4,15 +4,13 @@
 //! break them, so a failed assertion is a bug in this crate. Two events have lasting effects on the
 //! state, and therefore disable the checks until the node restarts:
 //!
-//! - The node is given a `Rules` table with a replaced rule. Planted bugs break the invariants on
-//!   purpose.
+//! - The node is given a `Rules` table in which a rule that they rely on is replaced. Planted bugs break the
+//!   invariants on purpose.
 //! - A leader overwrites a committed entry, so the log may end before the commit index. This takes
 //!   a fault outside Raft's model, such as a wiped disk, a forged message or a bug on another node.
-//!
-//! Of the `FeatureRules`, only `ignores_rejections_beyond_log` protects an invariant.
 
 use crate::disk::DiskState;
-use crate::rules::{FeatureRules, Rules};
+use crate::rules::Rules;
 use crate::state::State;
 use crate::types::{HardState, Index, Role};
 
@@ -54,10 +52,6 @@ impl InvariantChecker {
         self.is_enabled = self.is_enabled && uses_paper_rules(rules);
     }
 
-    pub(crate) fn on_feature_rules_replaced<C>(&mut self, rules: &FeatureRules<C>) {
-        self.is_enabled &= rules.ignores_rejections_beyond_log;
-    }
-
     pub(crate) fn is_enabled(&self) -> bool {
         self.is_enabled
     }
@@ -78,11 +72,32 @@ impl InvariantChecker {
     }
 }
 
-/// Returns true if the rules are those of the paper, comparing function addresses. One function may
-/// have several addresses, but a false mismatch only disables the invariant checks.
+/// The rules on which no invariant relies.
+const UNRELATED_RULES: &[&str] = &[
+    "heard_before",
+    "counts_for_reads",
+    "round_start",
+    "awaits_pre_votes",
+    "change_is_complete",
+    "retains_entries",
+    "peers_after_rollback",
+    "snapshot_after_install",
+    "may_vote_for",
+    "checks_own_log",
+    "snapshot_patience",
+    "heartbeat_repeats_entries",
+    "heartbeat_repeats_chunk",
+    "waits_for_entries_in_flight",
+    "requires_committed_term",
+    "awaits_slow_leader",
+    "limits_learner_lag",
+    "forgets_silent_leader",
+];
+
+/// Returns true if the rules that the invariants rely on are those of the paper, comparing function addresses. One
+/// function may have several addresses, but a false mismatch only disables the invariant checks.
 fn uses_paper_rules<C>(rules: &Rules<C>) -> bool {
-    // Replacing the `heard_before` rule is harmless: it only delays the node's first vote after a restart.
-    rules.differing_rules(&Rules::PAPER).all(|rule| rule == "heard_before")
+    rules.differing_rules(&Rules::PAPER).all(|rule| UNRELATED_RULES.contains(&rule))
 }
 
 fn check_state<C>(state: &State<C>, disk: &DiskState) {
@@ -229,10 +244,10 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "last_applied 3 is above commit_index 2")]
-    fn invariants_are_checked_when_only_the_restart_vote_delay_differs() {
-        corrupt_and_step(follower(Rules { heard_before: |_| true, ..Rules::PAPER }), |state| {
-            state.last_applied = 3
-        });
+    fn invariants_are_checked_when_only_unrelated_rules_differ() {
+        let rules =
+            Rules { heard_before: |_| true, may_vote_for: |_, _| true, snapshot_patience: 0, ..Rules::PAPER };
+        corrupt_and_step(follower(rules), |state| state.last_applied = 3);
     }
 
     #[test]

@@ -26,7 +26,7 @@ use crate::message::{Body, Extension, Message};
 #[cfg(debug_assertions)]
 use crate::node::invariants::InvariantChecker;
 use crate::progress::{Progress, SendWindow};
-use crate::rules::{FeatureRules, Rules, View};
+use crate::rules::{Rules, View};
 use crate::state::State;
 use crate::types::{Config, HardState, Index, NodeId, Role, Snapshot, Stored, Term};
 
@@ -39,7 +39,6 @@ pub use crate::types::Refused;
 pub struct Node<C> {
     pub(crate) state: State<C>,
     pub(crate) rules: Rules<C>,
-    pub(crate) feature_rules: FeatureRules<C>,
     pub(crate) disk: DiskState,
     /// This node's position in `State::voters`.
     pub(crate) own_member_slot: usize,
@@ -151,7 +150,6 @@ impl<C: Clone> Node<C> {
             invariant_checker: InvariantChecker::new(&state, &rules),
             state,
             rules,
-            feature_rules: FeatureRules::THESIS,
             disk: DiskState::new(hard_state, last_index),
             own_member_slot,
             send_window: SendWindow::new(entries_per_append, &features),
@@ -196,14 +194,6 @@ impl<C: Clone> Node<C> {
         self.rules = rules;
     }
 
-    /// Replaces the feature rules. A node starts with [`FeatureRules::THESIS`].
-    #[doc(hidden)]
-    pub fn set_feature_rules(&mut self, rules: FeatureRules<C>) {
-        #[cfg(debug_assertions)]
-        self.invariant_checker.on_feature_rules_replaced(&rules);
-        self.feature_rules = rules;
-    }
-
     /// Handles the election timer. A leader has no election timer and ignores this.
     pub fn election_timeout(&mut self, out: &mut impl Effects<C>) {
         self.begin_step();
@@ -221,7 +211,7 @@ impl<C: Clone> Node<C> {
             Role::Follower | Role::Candidate if !self.may_campaign(false) || self.awaits_slow_entries() => {
                 // Clients must not be sent to a silent leader. And this node's vote may be needed, even that of a learner,
                 // which may have been promoted without knowing it.
-                if self.feature_rules.forgets_silent_leader {
+                if self.rules.forgets_silent_leader {
                     self.state.leader = None;
                 }
                 out.set_timer(Timer::Election, Reason::Started);
@@ -623,7 +613,7 @@ impl<C> Node<C> {
 
     /// The configuration that this node uses, if the node knows that it is committed and if it is not joint (§6).
     pub fn committed_members(&self) -> Option<&Members> {
-        (self.feature_rules.change_is_complete)(&self.state).then_some(&self.state.members)
+        (self.rules.change_is_complete)(&self.state).then_some(&self.state.members)
     }
 
     /// The node's complete Raft state (figure 2).

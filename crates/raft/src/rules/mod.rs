@@ -5,7 +5,6 @@
 //! [`View`] exposes more than the paper's rules need. A rule returns a decision and has no side effects.
 
 mod check_quorum;
-mod feature_rules;
 mod membership;
 mod pre_vote;
 mod reads;
@@ -13,7 +12,6 @@ mod snapshots;
 mod transfer;
 
 pub use check_quorum::*;
-pub use feature_rules::FeatureRules;
 pub use membership::*;
 pub use pre_vote::*;
 pub use reads::*;
@@ -28,7 +26,7 @@ use crate::message::{Body, Extension, Message, Verdict};
 use crate::progress::{PartialSnapshot, Progress};
 use crate::quorum;
 use crate::state::State;
-use crate::types::{Index, NodeId, Role, Term};
+use crate::types::{Index, NodeId, Role, Snapshot, Term};
 
 /// The inputs of a rule that decides how to handle a message: the message, its sender and the
 /// receiver's state.
@@ -64,8 +62,8 @@ pub struct BackUp {
     pub cut_log_to: Option<Index>,
 }
 
-/// The table of decisions. Each field has a function of the same name in this module, which
-/// implements and documents the paper's rule.
+/// The table of decisions. A function of the same name in this module implements and documents the paper's rule. The
+/// shortest rules are written out in [`Rules::PAPER`].
 pub struct Rules<C> {
     /// Returns true if the receiver enters the term of this message. Called first for every message.
     pub adopt_term: fn(&View<'_, C>) -> bool,
@@ -163,6 +161,48 @@ pub struct Rules<C> {
     /// Returns true if a node may start an election. The second argument is the last configuration that
     /// it knows to be committed, and all later ones.
     pub may_stand: fn(&State<C>, &[IndexedMembers]) -> bool,
+    /// Returns true if the node's heartbeat reply counts toward a read quorum of the given voters.
+    pub counts_for_reads: fn(&Members, NodeSet, NodeId) -> bool,
+    /// Returns the time from which a lease is measured if its heartbeat was resent, given the times of
+    /// the first and the latest send.
+    pub round_start: fn(Time, Time) -> Time,
+    /// Returns true if a node that has requested pre-votes still counts the replies.
+    pub awaits_pre_votes: fn(&State<C>) -> bool,
+    /// Returns true if the change to the node's current configuration is complete.
+    pub change_is_complete: fn(&State<C>) -> bool,
+    /// The snapshot timeout, in heartbeats: how long after a follower's last reply the leader keeps the
+    /// snapshot that it is sending, and the entries after it.
+    pub snapshot_patience: u32,
+    /// With flow control: whether a heartbeat repeats the unacknowledged entries.
+    pub heartbeat_repeats_entries: bool,
+    /// With flow control: whether a heartbeat repeats the first unacknowledged chunk.
+    pub heartbeat_repeats_chunk: bool,
+    /// With flow control: returns true if a leader keeps entries for a follower, given whether that is catching up from
+    /// a snapshot, and whether it has replied lately.
+    pub retains_entries: fn(bool, bool) -> bool,
+    /// Returns the nodes to which a node sends after its configuration was rolled back, given the members of the
+    /// restored configuration, and those of the removed one.
+    pub peers_after_rollback: fn(NodeSet, NodeSet) -> NodeSet,
+    /// Returns the snapshot that a node sends to others after an install that kept the end of its log, given the
+    /// installed snapshot and the one that it replaces.
+    pub snapshot_after_install: fn(Snapshot, Snapshot) -> Snapshot,
+    /// Returns true if a node may vote for a log that ends at the first position, given the position at which the
+    /// leader's log ended when the node was admitted.
+    pub may_vote_for: fn((Term, Index), (Term, Index)) -> bool,
+    /// Returns true if a node starts an election only with a log for which it may vote, given whether this is a transfer.
+    pub checks_own_log: fn(bool) -> bool,
+    /// Whether a leader ignores the rejection of an index that its log does not have.
+    pub ignores_rejections_beyond_log: bool,
+    /// With flow control: whether a leader stops resending at every rejection once heartbeats may be overtaking its entries.
+    pub waits_for_entries_in_flight: bool,
+    /// With flow control: whether a node that knows of a committed entry requires its term, and not only its index.
+    pub requires_committed_term: bool,
+    /// With flow control: whether a follower that lacks entries waits longer after each election that it has started in vain.
+    pub awaits_slow_leader: bool,
+    /// Whether a learner that has finished a catch-up round is refused if it has fallen far behind since.
+    pub limits_learner_lag: bool,
+    /// Whether a node that starts no election still forgets its leader when its election timer fires.
+    pub forgets_silent_leader: bool,
 }
 
 impl<C> Rules<C> {
@@ -210,24 +250,54 @@ impl<C> Rules<C> {
         takes_back,
         in_force,
         may_stand,
+        counts_for_reads,
+        round_start,
+        awaits_pre_votes,
+        change_is_complete,
+        snapshot_patience: 10,
+        heartbeat_repeats_entries: false,
+        heartbeat_repeats_chunk: false,
+        // A follower is silent for as long as it restores a snapshot.
+        retains_entries: |is_catching_up, is_responsive| is_catching_up || is_responsive,
+        peers_after_rollback: |restored, _| restored,
+        snapshot_after_install: |installed, _| installed,
+        // An earlier node with this ID may have acknowledged any entry of that log (§5.4.1).
+        may_vote_for: |candidate_log, log_at_admission| candidate_log >= log_at_admission,
+        // The leader has checked its target's log, but a late TimeoutNow can reach the target's replacement.
+        checks_own_log: |_| true,
+        ignores_rejections_beyond_log: true,
+        waits_for_entries_in_flight: true,
+        requires_committed_term: true,
+        awaits_slow_leader: true,
+        limits_learner_lag: true,
+        forgets_silent_leader: true,
     };
 
     /// The names of the rules in which this table differs from another one. Both must be copies of one table in which some
     /// rules were replaced; functions are compared by their addresses.
     pub fn differing_rules(&self, other: &Self) -> impl Iterator<Item = &'static str> {
         macro_rules! compared {
-            ($($rule:ident)*) => {{
-                let Self { $($rule),* } = *self;
-                [$((stringify!($rule), ptr::fn_addr_eq($rule, other.$rule))),*]
+            (functions: $($function:ident)*; values: $($value:ident)*) => {{
+                let Self { $($function,)* $($value,)* } = *self;
+                [
+                    $((stringify!($function), ptr::fn_addr_eq($function, other.$function)),)*
+                    $((stringify!($value), $value == other.$value),)*
+                ]
             }};
         }
         let rules = compared! {
+            functions:
             adopt_term remembered_vote grant_vote log_up_to_date admit_vote election_quorum commit_quorum heed_leader
             previous_matches splice install arrived resume_at snapshot_up_to follower_commit commits_by_counting
             own_match_index heeds_answer acknowledged back_up resets_timer grant_pre_vote admit_pre_vote ignores_candidate
             heard_before is_in_touch leads_on may_take_over gives_transfer_up obeys_timeout_now may_read confirms
             read_quorum lease_until may_change has_caught_up electorates leaves_joint retires takes_back in_force
-            may_stand
+            may_stand counts_for_reads round_start awaits_pre_votes change_is_complete retains_entries
+            peers_after_rollback snapshot_after_install may_vote_for checks_own_log;
+            values:
+            snapshot_patience heartbeat_repeats_entries heartbeat_repeats_chunk ignores_rejections_beyond_log
+            waits_for_entries_in_flight requires_committed_term awaits_slow_leader limits_learner_lag
+            forgets_silent_leader
         };
         rules.into_iter().filter(|(_, is_same)| !is_same).map(|(name, _)| name)
     }

@@ -4,25 +4,20 @@ use crate::service::stream::BUFFER_BYTES;
 use core::fmt;
 
 use crate::members::Members;
-use crate::rules::FeatureRules;
-use crate::types::{Index, NodeId, Term};
+use crate::rules::Rules;
+use crate::types::NodeId;
 
 /// The decisions that protect a cluster from lost storage, lost tasks and other clusters.
 /// Copy [`ServiceRules::CORRECT`] and replace a field.
 #[derive(Clone, Copy)]
 #[non_exhaustive]
 pub struct ServiceRules {
-    /// The rules of flow control and of learners. The other fields of this table are ignored.
-    pub flow_control: FeatureRules<()>,
+    /// The node's rules of flow control, learners and admitted nodes. The other fields of this table are ignored.
+    pub node: Rules<()>,
     /// Whether a leader refuses proposals while it sends a snapshot.
     pub waits_for_transfers: bool,
     /// Returns true if a leader with this committed configuration admits a node whose storage is empty.
     pub admits: fn(&Members, NodeId) -> bool,
-    /// Returns true if a node may vote for a log that ends at the first position, given the position at which the
-    /// leader's log ended when the node was admitted.
-    pub may_vote_for: fn((Term, Index), (Term, Index)) -> bool,
-    /// Returns true if `may_vote_for` applies to a node's own election, given whether that is a transfer.
-    pub checks_own_log: fn(bool) -> bool,
     /// Returns true if a storage with the first number of writes contains the write with the second number.
     /// The flag says whether the same run of the process made that write in both.
     pub contains_write: fn(u64, u64, bool) -> bool,
@@ -54,13 +49,11 @@ pub struct ServiceRules {
 impl ServiceRules {
     /// The rules without a planted bug.
     pub const CORRECT: Self = Self {
-        flow_control: FeatureRules::THESIS,
+        node: Rules::PAPER,
         waits_for_transfers: false,
 
         // A learner has made no promise that the cluster relies on.
         admits: |members, node| members.learners.contains(node),
-        may_vote_for: FeatureRules::<()>::THESIS.may_vote_for,
-        checks_own_log: FeatureRules::<()>::THESIS.checks_own_log,
         // A node that restarts from a backup reuses the numbers of the lost writes.
         contains_write: |write_count, write, is_same_run| write <= write_count && is_same_run,
         // The others may have missed its removal, and an empty node is safe.
@@ -79,21 +72,21 @@ impl ServiceRules {
         max_pending_reads: 1 << 15,
     };
 
-    pub(super) fn feature_rules<C>(&self) -> FeatureRules<C> {
-        let flow_control = &self.flow_control;
-        FeatureRules {
-            heartbeat_repeats_entries: flow_control.heartbeat_repeats_entries,
-            heartbeat_repeats_chunk: flow_control.heartbeat_repeats_chunk,
-            retains_entries: flow_control.retains_entries,
-            waits_for_entries_in_flight: flow_control.waits_for_entries_in_flight,
-            ignores_rejections_beyond_log: flow_control.ignores_rejections_beyond_log,
-            requires_committed_term: flow_control.requires_committed_term,
-            awaits_slow_leader: flow_control.awaits_slow_leader,
-            limits_learner_lag: flow_control.limits_learner_lag,
-            forgets_silent_leader: flow_control.forgets_silent_leader,
-            may_vote_for: self.may_vote_for,
-            checks_own_log: self.checks_own_log,
-            ..FeatureRules::THESIS
+    pub(super) fn node_rules<C>(&self) -> Rules<C> {
+        let node = &self.node;
+        Rules {
+            heartbeat_repeats_entries: node.heartbeat_repeats_entries,
+            heartbeat_repeats_chunk: node.heartbeat_repeats_chunk,
+            retains_entries: node.retains_entries,
+            waits_for_entries_in_flight: node.waits_for_entries_in_flight,
+            ignores_rejections_beyond_log: node.ignores_rejections_beyond_log,
+            requires_committed_term: node.requires_committed_term,
+            awaits_slow_leader: node.awaits_slow_leader,
+            limits_learner_lag: node.limits_learner_lag,
+            forgets_silent_leader: node.forgets_silent_leader,
+            may_vote_for: node.may_vote_for,
+            checks_own_log: node.checks_own_log,
+            ..Rules::PAPER
         }
     }
 }

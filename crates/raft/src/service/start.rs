@@ -7,7 +7,6 @@ use core::time::Duration;
 use crate::features::Features;
 use crate::members::Members;
 use crate::node::Node;
-use crate::rules::Rules;
 use crate::service::builder::Builder;
 use crate::service::driver::{Driver, Timers, mix};
 use crate::service::error::Error;
@@ -135,13 +134,12 @@ impl Builder {
         // After a restart, a node honours the lease that it may have granted, even if it uses no leases itself.
         let (is_restart, now) = (stored.hard_state.current_term > 0, driver.timers.now);
         let snapshot = stored.snapshot;
-        let mut node = Node::start_with(features, now, config, Rules::PAPER, stored, driver);
+        let mut node = Node::start_with(features, now, config, self.rules.node_rules(), stored, driver);
         // `Config` has no learners, but a cluster's first configuration may.
         if snapshot.last_index == 0 && !members.learners.is_empty() {
             node.init_members(members, &snapshot, driver);
         }
         node.last_contact.leader_contact_time = is_restart.then_some(now);
-        node.set_feature_rules(self.rules.feature_rules());
         if let Some(identity) = &driver.persistence.identity {
             node.required_log.at_admission = identity.log_at_admission();
         }

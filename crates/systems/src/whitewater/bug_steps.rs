@@ -9,7 +9,6 @@
 use crate::whitewater::members::{
     decode_members, encode_members, snapshot_members, to_membership, to_node_set,
 };
-use crate::whitewater::rule_tables::RuleTables;
 use crate::whitewater::{Driver, Server, Wire};
 use std::hash::Hash;
 use whitewater_check::membership::Membership;
@@ -19,6 +18,7 @@ use whitewater_raft::log::Log;
 use whitewater_raft::members::Members;
 use whitewater_raft::message::{Body, Extension, Message};
 use whitewater_raft::node::{Node, Refused};
+use whitewater_raft::rules::Rules;
 use whitewater_raft::types as raft;
 use whitewater_sim::contract_types::Timer;
 use whitewater_sim::effects::Effects;
@@ -52,7 +52,7 @@ impl BugDisabledSteps {
 #[derive(Debug)]
 pub(super) struct ShadowNodes {
     disabled_steps: BugDisabledSteps,
-    rules: RuleTables,
+    rules: Rules<Command>,
     driver: Driver,
     buggy_node: Node<Command>,
     correct_node: Node<Command>,
@@ -63,7 +63,7 @@ impl ShadowNodes {
     /// correct rules, because some rules apply only at startup.
     pub(super) fn new(
         disabled_steps: BugDisabledSteps,
-        (rules, driver): (RuleTables, Driver),
+        (rules, driver): (Rules<Command>, Driver),
         mut correct_node: Node<Command>,
     ) -> Box<Self> {
         correct_node.mark_log_seen();
@@ -74,14 +74,14 @@ impl ShadowNodes {
     pub(super) fn with_buggy_node(mut self: Box<Self>, node: &Node<Command>) -> Box<Self> {
         self.buggy_node = node.clone();
         self.buggy_node.mark_log_seen();
-        self.rules.install_in(&mut self.buggy_node);
+        self.buggy_node.set_rules(self.rules);
         self
     }
 }
 
 fn with_correct_rules(node: &Node<Command>) -> Node<Command> {
     let mut correct_node = node.clone();
-    RuleTables::CORRECT.install_in(&mut correct_node);
+    correct_node.set_rules(Rules::PAPER);
     correct_node
 }
 
@@ -161,13 +161,13 @@ impl Server {
         let Some(mut shadow_nodes) = self.shadow_nodes.take() else { return };
         let is_bug_disabled = shadow_nodes.disabled_steps.disables_bug_in(effects.step());
         let (rules, driver) = if is_bug_disabled {
-            (RuleTables::CORRECT, Driver::Honest)
+            (Rules::PAPER, Driver::Honest)
         } else {
             (shadow_nodes.rules, shadow_nodes.driver)
         };
-        rules.install_in(&mut self.node);
+        self.node.set_rules(rules);
         self.driver_state.driver = driver;
-        rules.install_in(&mut shadow_nodes.buggy_node);
+        shadow_nodes.buggy_node.set_rules(rules);
         if self.driver_state.faulty_driver_state.has_write_failed {
             effects.mark_bug_triggered();
         }

@@ -24,7 +24,6 @@ mod faulty_messages;
 mod habits;
 mod members;
 mod options;
-mod rule_tables;
 pub(crate) mod service;
 mod wire;
 
@@ -36,7 +35,6 @@ use crate::whitewater::bug_steps::{EffectHasher, ShadowNodes};
 use crate::whitewater::effects::{DriverEffects, DriverState};
 use crate::whitewater::habits::Habits;
 use crate::whitewater::options::Options;
-use crate::whitewater::rule_tables::RuleTables;
 use std::borrow::Cow;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress, Role};
@@ -44,7 +42,7 @@ use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
 use whitewater_raft::message::{Body, Message};
 use whitewater_raft::node::{Node, Refused};
 use whitewater_raft::quorum::majority;
-use whitewater_raft::rules::{FeatureRules, Rules};
+use whitewater_raft::rules::Rules;
 use whitewater_raft::types as raft;
 use whitewater_scenario::plan::SystemConfig;
 use whitewater_sim::contract_types::{HardState, NotLeader, Timer, Transferred};
@@ -55,23 +53,17 @@ use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsup
 /// The built-in Raft as a system under test, with a scenario's rules and options.
 #[derive(Clone, Copy, Debug)]
 pub struct Whitewater {
-    rules: RuleTables,
+    rules: Rules<Command>,
     has_custom_rules: bool,
     driver: Driver,
     options: Options,
 }
 
 impl Whitewater {
-    /// Replaces the node's core rules: the functions that implement the Raft paper's decisions.
+    /// Replaces the node's rules: the functions that implement the Raft paper's decisions.
     #[must_use]
     pub fn with_rules(self, rules: Rules<Command>) -> Self {
-        Self { rules: RuleTables { core_rules: rules, ..self.rules }, has_custom_rules: true, ..self }
-    }
-
-    /// Replaces the node's feature rules: the functions that implement decisions of Raft extensions.
-    #[must_use]
-    pub fn with_feature_rules(self, feature_rules: FeatureRules<Command>) -> Self {
-        Self { rules: RuleTables { feature_rules, ..self.rules }, has_custom_rules: true, ..self }
+        Self { rules, has_custom_rules: true, ..self }
     }
 }
 
@@ -110,7 +102,7 @@ impl System for Whitewater {
             .bug_disabled_steps
             .is_some_and(|disabled_steps| disabled_steps.disables_bug_in(effects.step()));
         let (rules, driver) = match (is_bug_disabled, self.driver) {
-            (true, _) => (RuleTables::CORRECT, Driver::Honest),
+            (true, _) => (Rules::PAPER, Driver::Honest),
             (false, Driver::RestoresOnlyItsOwn) if options.snapshot_every == u64::MAX => {
                 (self.rules, Driver::RestoresNothingAtStart)
             }
@@ -147,9 +139,7 @@ impl System for Whitewater {
             ShadowNodes::new(disabled_steps, (self.rules, self.driver), correct_node)
         });
         let driver_effects = &mut DriverEffects { driver_state: &mut driver_state, effects };
-        let mut node =
-            Node::start_with(features, now, config, rules.core_rules, stored_state, driver_effects);
-        node.set_feature_rules(rules.feature_rules);
+        let mut node = Node::start_with(features, now, config, rules, stored_state, driver_effects);
         if let Cow::Borrowed(_) = log {
             // The recovered log equals the log on disk, so report no changed entries to the checkers.
             node.mark_log_seen();

@@ -5,167 +5,100 @@
 use crate::whitewater::bugs::reads::STALE_READ_PROPERTIES;
 use crate::whitewater::bugs::{Bug, BugCampaign, BugInjection};
 use whitewater_check::property::Property;
-use whitewater_check::types::Command;
-use whitewater_raft::rules::{FeatureRules, leaves_joint};
+use whitewater_raft::rules::leaves_joint;
 use whitewater_raft::types::{Role, Snapshot};
 
-const COMBINED: &str = "combined";
-const AFTERMATH: &str = "aftermath";
-
-/// The names of the fuzzing campaigns that must find the bugs in this module.
-pub(super) const CAMPAIGN_NAMES: [&str; 2] = [COMBINED, AFTERMATH];
-
-/// A planted bug in a Raft extension such as PreVote or leases. It may replace one of the
-/// [`FeatureRules`], whereas a plain [`Bug`] can replace only a core rule or the driver.
-pub(super) struct FeatureInteractionBug {
-    pub(super) bug: Bug,
-    pub(super) campaign: &'static str,
-    pub(super) replace_feature_rule: fn(&mut FeatureRules<Command>),
-}
-
-pub(super) fn find_by_name(name: &str) -> Option<&'static FeatureInteractionBug> {
-    FEATURE_INTERACTION_BUGS.iter().find(|candidate| candidate.bug.name == name)
-}
-
-/// All bugs in this module. Each replaces a different rule, so any subset can be planted together.
-const FEATURE_INTERACTION_BUGS: &[FeatureInteractionBug] = &[
-    ACKNOWLEDGES_CONFIG_BEFORE_COMMIT,
-    INHERITED_JOINT_CONFIG_NEVER_LEFT,
-    LATE_PRE_VOTE_STARTS_ELECTION,
-    READ_QUORUM_COUNTS_LEARNERS,
-    LEASE_STARTS_AT_HEARTBEAT_RESEND,
-    NEW_SNAPSHOT_RESTARTS_TRANSFER,
-    ROLLBACK_FORGETS_REMOVED_PEER,
-    INSTALL_KEEPS_OLD_SNAPSHOT_STATE,
-];
-
-/// Leaves the core rules unchanged, for a bug that replaces only one of the [`FeatureRules`].
-const NO_CORE_RULE_CHANGE: BugInjection = BugInjection::Rule(|_| {});
-
-pub(super) const ACKNOWLEDGES_CONFIG_BEFORE_COMMIT: FeatureInteractionBug = FeatureInteractionBug {
-    bug: Bug {
-        name: "change-done-before-commit",
-        about: "A leader acknowledges a membership change before the new configuration is committed.",
-        section: "§6",
-        properties: &[Property::AcknowledgedMeansKept],
-        seen: &[],
-        hunted_in: BugCampaign::Membership,
-        plant: NO_CORE_RULE_CHANGE,
-    },
-    campaign: COMBINED,
-    replace_feature_rule: |rules| rules.change_is_complete = |state| !state.members.is_joint(),
+pub(super) const ACKNOWLEDGES_CONFIG_BEFORE_COMMIT: Bug = Bug {
+    name: "change-done-before-commit",
+    about: "A leader acknowledges a membership change before the new configuration is committed.",
+    section: "§6",
+    properties: &[Property::AcknowledgedMeansKept],
+    seen: &[],
+    hunted_in: BugCampaign::Combined,
+    plant: BugInjection::Rule(|rules| rules.change_is_complete = |state| !state.members.is_joint()),
 };
 
-pub(super) const INHERITED_JOINT_CONFIG_NEVER_LEFT: FeatureInteractionBug = FeatureInteractionBug {
-    bug: Bug {
-        name: "inherited-joint-stays",
-        about: "A new leader never leaves a joint configuration that an earlier leader appended.",
-        section: "§6",
-        properties: &[Property::Progress],
-        seen: &[],
-        hunted_in: BugCampaign::Membership,
-        plant: BugInjection::Rule(|rules| {
-            rules.leaves_joint = |state| {
-                leaves_joint(state) && state.log.term_at(state.members_since) == Some(state.current_term)
-            };
-        }),
-    },
-    campaign: COMBINED,
-    replace_feature_rule: |_| {},
+pub(super) const INHERITED_JOINT_CONFIG_NEVER_LEFT: Bug = Bug {
+    name: "inherited-joint-stays",
+    about: "A new leader never leaves a joint configuration that an earlier leader appended.",
+    section: "§6",
+    properties: &[Property::Progress],
+    seen: &[],
+    hunted_in: BugCampaign::Combined,
+    plant: BugInjection::Rule(|rules| {
+        rules.leaves_joint =
+            |state| leaves_joint(state) && state.log.term_at(state.members_since) == Some(state.current_term);
+    }),
 };
 
-pub(super) const LATE_PRE_VOTE_STARTS_ELECTION: FeatureInteractionBug = FeatureInteractionBug {
-    bug: Bug {
-        name: "late-pre-vote-starts-election",
-        about: "A node counts a late pre-vote and starts an election after it has heard the leader again.",
-        section: "thesis §9.6",
-        properties: &[
-            Property::PreVoteByTheRule,
-            Property::StaysWithLeader,
-            Property::FreshReads,
-            Property::Linearizability,
-        ],
-        seen: &[],
-        hunted_in: BugCampaign::Production,
-        plant: NO_CORE_RULE_CHANGE,
-    },
-    campaign: COMBINED,
-    replace_feature_rule: |rules| rules.awaits_pre_votes = |state| state.role == Role::Follower,
+pub(super) const LATE_PRE_VOTE_STARTS_ELECTION: Bug = Bug {
+    name: "late-pre-vote-starts-election",
+    about: "A node counts a late pre-vote and starts an election after it has heard the leader again.",
+    section: "thesis §9.6",
+    properties: &[
+        Property::PreVoteByTheRule,
+        Property::StaysWithLeader,
+        Property::FreshReads,
+        Property::Linearizability,
+    ],
+    seen: &[],
+    hunted_in: BugCampaign::Combined,
+    plant: BugInjection::Rule(|rules| rules.awaits_pre_votes = |state| state.role == Role::Follower),
 };
 
-pub(super) const READ_QUORUM_COUNTS_LEARNERS: FeatureInteractionBug = FeatureInteractionBug {
-    bug: Bug {
-        name: "learners-confirm-reads",
-        about: "Heartbeat replies from learners count toward the ReadIndex quorum.",
-        section: "thesis §6.4",
-        properties: STALE_READ_PROPERTIES,
-        seen: &[],
-        hunted_in: BugCampaign::Membership,
-        plant: NO_CORE_RULE_CHANGE,
-    },
-    campaign: COMBINED,
-    replace_feature_rule: |rules| {
+pub(super) const READ_QUORUM_COUNTS_LEARNERS: Bug = Bug {
+    name: "learners-confirm-reads",
+    about: "Heartbeat replies from learners count toward the ReadIndex quorum.",
+    section: "thesis §6.4",
+    properties: STALE_READ_PROPERTIES,
+    seen: &[],
+    hunted_in: BugCampaign::Combined,
+    plant: BugInjection::Rule(|rules| {
         rules.counts_for_reads = |members, voters, node| voters.union(members.learners).contains(node);
-    },
+    }),
 };
 
-pub(super) const LEASE_STARTS_AT_HEARTBEAT_RESEND: FeatureInteractionBug = FeatureInteractionBug {
-    bug: Bug {
-        name: "lease-from-the-repeat",
-        about: "A lease starts when a heartbeat was last resent, although replies may answer the first copy.",
-        section: "thesis §6.4.1",
-        properties: STALE_READ_PROPERTIES,
-        seen: &[],
-        hunted_in: BugCampaign::Leases,
-        plant: NO_CORE_RULE_CHANGE,
-    },
-    campaign: COMBINED,
-    replace_feature_rule: |rules| rules.round_start = |_, resent_at| resent_at,
+pub(super) const LEASE_STARTS_AT_HEARTBEAT_RESEND: Bug = Bug {
+    name: "lease-from-the-repeat",
+    about: "A lease starts when a heartbeat was last resent, although replies may answer the first copy.",
+    section: "thesis §6.4.1",
+    properties: STALE_READ_PROPERTIES,
+    seen: &[],
+    hunted_in: BugCampaign::Combined,
+    plant: BugInjection::Rule(|rules| rules.round_start = |_, resent_at| resent_at),
 };
 
-pub(super) const NEW_SNAPSHOT_RESTARTS_TRANSFER: FeatureInteractionBug = FeatureInteractionBug {
-    bug: Bug {
-        name: "snapshot-starts-over",
-        about: "A busy leader switches to each new snapshot before a slow follower acknowledges a chunk.",
-        section: "figure 13",
-        properties: &[Property::Progress],
-        seen: &[],
-        hunted_in: BugCampaign::Snapshots,
-        plant: NO_CORE_RULE_CHANGE,
-    },
-    campaign: COMBINED,
-    replace_feature_rule: |rules| rules.snapshot_patience = 0,
+pub(super) const NEW_SNAPSHOT_RESTARTS_TRANSFER: Bug = Bug {
+    name: "snapshot-starts-over",
+    about: "A busy leader switches to each new snapshot before a slow follower acknowledges a chunk.",
+    section: "figure 13",
+    properties: &[Property::Progress],
+    seen: &[],
+    hunted_in: BugCampaign::Combined,
+    plant: BugInjection::Rule(|rules| rules.snapshot_patience = 0),
 };
 
-pub(super) const ROLLBACK_FORGETS_REMOVED_PEER: FeatureInteractionBug = FeatureInteractionBug {
-    bug: Bug {
-        name: "rollback-forgets-peer",
-        about: "When a node's removal is truncated from the log, it is not put back on the list of peers.",
-        section: "§6",
-        properties: &[Property::Progress],
-        seen: &["camunda/camunda#57393"],
-        hunted_in: BugCampaign::Membership,
-        plant: NO_CORE_RULE_CHANGE,
-    },
-    campaign: AFTERMATH,
-    replace_feature_rule: |rules| {
+pub(super) const ROLLBACK_FORGETS_REMOVED_PEER: Bug = Bug {
+    name: "rollback-forgets-peer",
+    about: "When a node's removal is truncated from the log, it is not put back on the list of peers.",
+    section: "§6",
+    properties: &[Property::Progress],
+    seen: &["camunda/camunda#57393"],
+    hunted_in: BugCampaign::Aftermath,
+    plant: BugInjection::Rule(|rules| {
         rules.peers_after_rollback =
             |restored, removed| restored.iter().filter(|node| removed.contains(*node)).collect();
-    },
+    }),
 };
 
-pub(super) const INSTALL_KEEPS_OLD_SNAPSHOT_STATE: FeatureInteractionBug = FeatureInteractionBug {
-    bug: Bug {
-        name: "install-keeps-old-state",
-        about: "After an install that keeps part of the log, a node sends its old snapshot under the new index.",
-        section: "§7",
-        properties: &[Property::StateMachineSafety],
-        seen: &[],
-        hunted_in: BugCampaign::Snapshots,
-        plant: NO_CORE_RULE_CHANGE,
-    },
-    campaign: AFTERMATH,
-    replace_feature_rule: |rules| {
+pub(super) const INSTALL_KEEPS_OLD_SNAPSHOT_STATE: Bug = Bug {
+    name: "install-keeps-old-state",
+    about: "After an install that keeps part of the log, a node sends its old snapshot under the new index.",
+    section: "§7",
+    properties: &[Property::StateMachineSafety],
+    seen: &[],
+    hunted_in: BugCampaign::Aftermath,
+    plant: BugInjection::Rule(|rules| {
         rules.snapshot_after_install = |installed, replaced| Snapshot { state: replaced.state, ..installed };
-    },
+    }),
 };

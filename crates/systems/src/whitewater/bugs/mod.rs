@@ -34,11 +34,10 @@ mod storage;
 
 use crate::SystemEntry;
 use crate::whitewater::Driver;
-use crate::whitewater::rule_tables::RuleTables;
 use std::mem;
 use whitewater_check::property::Property;
 use whitewater_check::types::Command;
-use whitewater_raft::rules::{FeatureRules, Rules};
+use whitewater_raft::rules::Rules;
 use whitewater_sim::replica::Unsupported;
 
 /// The name of the built-in Raft, the only system in which bugs can be planted.
@@ -64,8 +63,7 @@ pub struct Bug {
     /// Public reports of the same bug: GitHub issues and pull requests, as `owner/repository#number`.
     /// Empty if none was found.
     pub seen: &'static [&'static str],
-    /// The fuzzing campaign that searches for this bug. If that campaign has no [`BugCampaign`]
-    /// variant, this is the most similar campaign, and [`Bug::campaign`] returns the actual name.
+    /// The fuzzing campaign that searches for this bug.
     pub hunted_in: BugCampaign,
     /// How the bug is injected.
     pub plant: BugInjection,
@@ -75,13 +73,13 @@ impl Bug {
     /// The name of the campaign that must find the bug: one of [`campaigns`].
     #[must_use]
     pub fn campaign(&self) -> &'static str {
-        combined::find_by_name(self.name).map_or(self.hunted_in.name(), |feature_bug| feature_bug.campaign)
+        self.hunted_in.name()
     }
 }
 
-/// The names of all bug-finding campaigns, including those that have no [`BugCampaign`] variant.
+/// The names of all bug-finding campaigns.
 pub fn campaigns() -> impl Iterator<Item = &'static str> + Clone {
-    BugCampaign::ALL.into_iter().map(BugCampaign::name).chain(combined::CAMPAIGN_NAMES)
+    BugCampaign::ALL.into_iter().map(BugCampaign::name)
 }
 
 /// A fuzzing campaign (a randomized scenario run with many seeds) that must detect planted bugs.
@@ -111,11 +109,15 @@ pub enum BugCampaign {
     Aged,
     /// Runs in which disks reorder writes and clocks jump. A correct system must tolerate both.
     Disorder,
+    /// Runs with several extensions at once, in which one type of message is delayed.
+    Combined,
+    /// Runs for bugs that damage a part of a follower's state which only a leader reads.
+    Aftermath,
 }
 
 impl BugCampaign {
     /// All campaigns.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 14] = [
         Self::Small,
         Self::Snapshots,
         Self::Default,
@@ -128,6 +130,8 @@ impl BugCampaign {
         Self::Leases,
         Self::Aged,
         Self::Disorder,
+        Self::Combined,
+        Self::Aftermath,
     ];
 
     /// The name of the campaign and of its scenario file.
@@ -146,6 +150,8 @@ impl BugCampaign {
             Self::Leases => "leases",
             Self::Aged => "aged",
             Self::Disorder => "disorder",
+            Self::Combined => "combined",
+            Self::Aftermath => "aftermath",
         }
     }
 }
@@ -153,8 +159,7 @@ impl BugCampaign {
 /// How a bug is planted.
 #[derive(Clone, Copy, Debug)]
 pub enum BugInjection {
-    /// A function that replaces one rule in the node's core rule table. For a bug in one of the
-    /// [`FeatureRules`], the function does nothing, and the bug must be planted by name.
+    /// A function that replaces one of the node's rules.
     Rule(fn(&mut Rules<Command>)),
     /// The driver (the code between the Raft node and the simulator) is replaced by a faulty one.
     Driver(Driver),
@@ -168,20 +173,16 @@ pub fn find(name: &str) -> Option<&'static Bug> {
     BUGS.iter().chain(BUGS_HARMLESS_ALONE).find(|bug| bug.name == name)
 }
 
-/// Builds the rule tables and the driver with the named bugs injected.
+/// Builds the rule table and the driver with the named bugs injected.
 pub(super) fn inject_bugs<'a>(
     bug_names: impl Iterator<Item = &'a str>,
-) -> Result<(RuleTables, Driver), Unsupported> {
+) -> Result<(Rules<Command>, Driver), Unsupported> {
     // Rules are compared by function address, and each use of a constant may yield different
     // addresses. So copy every rule table from this one value.
     let paper_rules = Rules::PAPER;
     let (mut rules, mut driver) = (paper_rules, Driver::Honest);
-    let mut feature_rules = FeatureRules::THESIS;
     for name in bug_names {
         let bug = find(name).ok_or_else(|| Unsupported(format!("whitewater has no bug `{name}`")))?;
-        if let Some(feature_bug) = combined::find_by_name(name) {
-            (feature_bug.replace_feature_rule)(&mut feature_rules);
-        }
         let conflicting_component = match bug.plant {
             BugInjection::Rule(replace_rule) => {
                 let mut single_bug_rules = paper_rules;
@@ -203,7 +204,7 @@ pub(super) fn inject_bugs<'a>(
             )));
         }
     }
-    Ok((RuleTables { core_rules: rules, feature_rules }, driver))
+    Ok((rules, driver))
 }
 
 /// Returns the system option that the named bug needs to take effect, and the option's minimum
@@ -217,6 +218,8 @@ pub fn required_option(name: &str) -> Option<(&'static str, u64)> {
         BugCampaign::Sizes,
         BugCampaign::Late,
         BugCampaign::Leases,
+        BugCampaign::Combined,
+        BugCampaign::Aftermath,
     ];
     let bug = find(name).filter(|bug| feature_campaigns.contains(&bug.hunted_in))?;
     match bug.section {
@@ -248,7 +251,7 @@ pub const BUGS: &[Bug] = &[
     clients::APPLIES_RETRIED_REQUEST_TWICE,
     progress::CANDIDATE_IGNORES_LEADER,
     progress::CANDIDATE_NEVER_RETRIES,
-    combined::ACKNOWLEDGES_CONFIG_BEFORE_COMMIT.bug,
+    combined::ACKNOWLEDGES_CONFIG_BEFORE_COMMIT,
     members::CHANGES_MEMBERSHIP_BEFORE_FIRST_COMMIT,
     members::CHANGES_MEMBERSHIP_CONCURRENTLY,
     elections::CLEARS_VOTE_ON_STEP_DOWN,
@@ -294,24 +297,24 @@ pub const BUGS: &[Bug] = &[
     progress::IGNORES_HIGHER_TERM_REPLY,
     members::LEADER_IGNORES_EARLIER_TERM_CONFIG,
     storage::IGNORES_WRITE_ERRORS,
-    combined::INHERITED_JOINT_CONFIG_NEVER_LEFT.bug,
+    combined::INHERITED_JOINT_CONFIG_NEVER_LEFT,
     snapshots::SNAPSHOT_DISCARDS_MATCHING_SUFFIX,
     snapshots::SNAPSHOT_KEEPS_CONFLICTING_SUFFIX,
-    combined::INSTALL_KEEPS_OLD_SNAPSHOT_STATE.bug,
+    combined::INSTALL_KEEPS_OLD_SNAPSHOT_STATE,
     snapshots::INSTALLS_OLD_SNAPSHOT,
     replication::KEEPS_CONFLICTING_ENTRIES,
     replication::KEEPS_CONFLICTING_TAIL,
     members::KEEPS_CONFIG_AFTER_LOG_TRUNCATION,
     elections::TRUNCATES_VOTED_FOR_TO_THREE_BITS,
-    combined::LATE_PRE_VOTE_STARTS_ELECTION.bug,
+    combined::LATE_PRE_VOTE_STARTS_ELECTION,
     replication::LEADER_TRUNCATES_OWN_LOG,
     members::REMOVED_LEADER_NEVER_STEPS_DOWN,
     progress::LEADER_IGNORES_HIGHER_TERM,
     leadership::CHECK_QUORUM_NEVER_FAILS,
-    combined::READ_QUORUM_COUNTS_LEARNERS.bug,
+    combined::READ_QUORUM_COUNTS_LEARNERS,
     reads::LEASE_COVERS_HALF_THE_CLOCK_DRIFT,
     reads::LEASE_STARTS_AT_HEARTBEAT_REPLY,
-    combined::LEASE_STARTS_AT_HEARTBEAT_RESEND.bug,
+    combined::LEASE_STARTS_AT_HEARTBEAT_RESEND,
     reads::LEASE_GROWS_WITH_DRIFT,
     reads::LEASE_IGNORES_DRIFT,
     reads::LEASE_OUTLIVES_TRANSFER,
@@ -343,14 +346,14 @@ pub const BUGS: &[Bug] = &[
     snapshots::SKIPS_SNAPSHOT_RESTORE_ON_RESTART,
     snapshots::RESTORES_ONLY_OWN_SNAPSHOTS,
     storage::TRUNCATION_NOT_PERSISTED,
-    combined::ROLLBACK_FORGETS_REMOVED_PEER.bug,
+    combined::ROLLBACK_FORGETS_REMOVED_PEER,
     progress::ELECTION_TIMEOUT_NOT_RANDOMIZED,
     snapshots::SNAPSHOT_STATE_NEWER_THAN_ITS_INDEX,
     clients::EXPIRES_SESSIONS_BY_LOCAL_CLOCK,
     replication::SKIPS_PREV_LOG_CHECK,
     storage::SKIPS_LOG_REPLAY_ON_RESTART,
     snapshots::COMPACTS_UNAPPLIED_ENTRIES,
-    combined::NEW_SNAPSHOT_RESTARTS_TRANSFER.bug,
+    combined::NEW_SNAPSHOT_RESTARTS_TRANSFER,
     members::SNAPSHOT_OMITS_MEMBERSHIP,
     snapshots::SNAPSHOT_OMITS_CLIENT_SESSIONS,
     storage::ASSUMES_FSYNC_COVERS_LATER_WRITES,
@@ -396,12 +399,13 @@ mod tests {
         let (rules, driver) =
             inject_bugs(["votes-twice", "skips-replay"].into_iter()).expect("they get along");
         assert_eq!(
-            (rules.core_rules.differing_rules(&Rules::PAPER).any(|rule| rule == "grant_vote"), driver),
+            (rules.differing_rules(&Rules::PAPER).any(|rule| rule == "grant_vote"), driver),
             (true, Driver::SkipsReplay)
         );
         for (bug_names, message) in [
             ("votes-by-index-only+votes-by-term-only", "the rule `log_up_to_date`"),
             ("skips-replay+votes-twice+skips-replay", "the driver"),
+            ("snapshot-starts-over+snapshot-starts-over", "the rule `snapshot_patience`"),
             ("votes-twice+typo", "no bug `typo`"),
         ] {
             assert!(

@@ -103,15 +103,13 @@ impl Bug {
         let mut rules = ServiceRules::CORRECT;
         match self {
             Self::RefusesWritesDuringTransfer => rules.waits_for_transfers = true,
-            Self::HeartbeatsRepeatChunks => rules.flow_control.heartbeat_repeats_chunk = true,
-            Self::HeartbeatsRepeatEntries => rules.flow_control.heartbeat_repeats_entries = true,
-            Self::CompactsDuringRestore => {
-                rules.flow_control.retains_entries = |_, is_responsive| is_responsive
-            }
+            Self::HeartbeatsRepeatChunks => rules.node.heartbeat_repeats_chunk = true,
+            Self::HeartbeatsRepeatEntries => rules.node.heartbeat_repeats_entries = true,
+            Self::CompactsDuringRestore => rules.node.retains_entries = |_, is_responsive| is_responsive,
             Self::AdmitsEmptyVoter => rules.admits = |members, node| members.all_nodes().contains(node),
             Self::FoundsSecondCluster => rules.founds_at_once = true,
-            Self::VotesBeforeCatchingUp => rules.may_vote_for = |_, _| true,
-            Self::TakesOverBeforeCatchingUp => rules.checks_own_log = |is_transfer| !is_transfer,
+            Self::VotesBeforeCatchingUp => rules.node.may_vote_for = |_, _| true,
+            Self::TakesOverBeforeCatchingUp => rules.node.checks_own_log = |is_transfer| !is_transfer,
             Self::IgnoresLostWrites => rules.contains_write = |_, _, _| true,
             Self::ComparesOnlyWriteCounts => {
                 rules.contains_write = |write_count, write, _| write <= write_count
@@ -121,18 +119,18 @@ impl Bug {
             Self::YieldsToOldCluster => rules.yields_to_other_cluster = |_| true,
             Self::TrustsOutdatedConfiguration => rules.stops_without_leader = || true,
             Self::AdmitsUnderLease => rules.admits_under_lease = true,
-            Self::HeedsOldRejection => rules.flow_control.ignores_rejections_beyond_log = false,
-            Self::ResendsOvertakenEntries => rules.flow_control.waits_for_entries_in_flight = false,
+            Self::HeedsOldRejection => rules.node.ignores_rejections_beyond_log = false,
+            Self::ResendsOvertakenEntries => rules.node.waits_for_entries_in_flight = false,
             Self::CampaignsWithOldTail => {
-                rules.flow_control.requires_committed_term = false;
+                rules.node.requires_committed_term = false;
                 // The backoff alone would end its elections, only later.
-                rules.flow_control.awaits_slow_leader = false;
+                rules.node.awaits_slow_leader = false;
             }
             Self::DoneWithoutQuorum => rules.confirms_unchanged_members = false,
             Self::BelievesOldJoinRequest => rules.ignores_old_join_requests = false,
             Self::QueuesReadsWithoutLimit => rules.max_pending_reads = usize::MAX,
-            Self::PromotesLaggingLearner => rules.flow_control.limits_learner_lag = false,
-            Self::FollowsDeadLeader => rules.flow_control.forgets_silent_leader = false,
+            Self::PromotesLaggingLearner => rules.node.limits_learner_lag = false,
+            Self::FollowsDeadLeader => rules.node.forgets_silent_leader = false,
             Self::ConfusesSessions
             | Self::BootstrapsEmptyDisk
             | Self::SkipsSnapshotFileSync
