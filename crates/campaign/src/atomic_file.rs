@@ -7,12 +7,10 @@
 use std::fs::{self, File};
 use std::io::{self, BufWriter, IntoInnerError, Write};
 use std::path::{Path, PathBuf};
-use tempfile::{Builder, NamedTempFile};
+use tempfile::{Builder, TempPath};
 
-const TEMP_SUFFIX: &str = ".part";
-
-/// The number of random characters in the name of a temporary file.
-const RANDOM_LEN: usize = 6;
+/// Other programs use `.part` alone.
+const TEMP_SUFFIX: &str = ".whitewater.part";
 
 /// The max length of a chain of symbolic links to follow.
 const MAX_SYMLINKS: usize = 40;
@@ -38,14 +36,16 @@ pub fn write_with(
     write_content: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
 ) -> io::Result<()> {
     let file = resolve_symlinks(file)?;
-    let (out, temp_path) = create_temp_file(&file)?.into_parts();
+    let (temp_path, out) = create_temp_file(&file)?;
     // This precedes the content, which others may not be allowed to read.
     if let Ok(old) = fs::metadata(&file) {
         copy_access(&old, &out)?;
     }
     let mut out = BufWriter::new(out);
     write_content(&mut out)?;
-    out.into_inner().map_err(IntoInnerError::into_error)?.sync_all()?;
+    // The file stays open, and so locked, until it has its final name.
+    let out = out.into_inner().map_err(IntoInnerError::into_error)?;
+    out.sync_all()?;
     Ok(temp_path.persist(file)?)
 }
 
@@ -114,63 +114,55 @@ pub fn prepare_folder(folder: &Path) -> io::Result<()> {
 ///
 /// Returns an error if a temporary file cannot be created beside `file`.
 pub fn check_writable(file: &Path) -> io::Result<()> {
-    create_temp_file(&resolve_symlinks(file)?)?.close()
+    let (temp_path, _lock) = create_temp_file(&resolve_symlinks(file)?)?;
+    temp_path.close()
 }
 
 /// Removes the temporary files of processes that have ended.
 fn remove_stale_temp_files(folder: &Path) {
     let Ok(dir_entries) = fs::read_dir(folder) else { return };
     for path in dir_entries.flatten().map(|dir_entry| dir_entry.path()) {
-        let name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-        let writer_pid = temp_file_writer(&name);
-        if writer_pid.is_some_and(|writer_pid| !is_process_alive(writer_pid)) {
+        if path.to_string_lossy().ends_with(TEMP_SUFFIX)
+            && let Some(_lock) = open_abandoned(&path)
+        {
             _ = fs::remove_file(path);
         }
     }
 }
 
-/// The process that has created a file, if the name is `.NAME.RANDOM.PID.part`. Other programs use that suffix too.
-fn temp_file_writer(name: &str) -> Option<u32> {
-    let (rest, pid) = name.strip_prefix('.')?.strip_suffix(TEMP_SUFFIX)?.rsplit_once('.')?;
-    let (_, random) = rest.rsplit_once('.')?;
-    let is_random = random.len() == RANDOM_LEN && random.chars().all(|c| c.is_ascii_alphanumeric());
-    pid.parse().ok().filter(|_| is_random)
-}
-
-/// Returns true if a process with this ID exists, or if that cannot be determined.
-pub fn is_process_alive(pid: u32) -> bool {
-    // No process has the ID 0, which `kill` takes for the caller's group.
-    pid == std::process::id() || pid != 0 && process_exists(pid)
-}
-
-#[cfg(unix)]
-fn process_exists(pid: u32) -> bool {
-    use nix::{errno::Errno, sys::signal::kill, unistd::Pid};
-    // Without a signal, `kill` only looks for the process. Another user's process gives `EPERM`.
-    i32::try_from(pid).is_ok_and(|pid| kill(Pid::from_raw(pid), None) != Err(Errno::ESRCH))
-}
-
-#[cfg(not(unix))]
-fn process_exists(pid: u32) -> bool {
-    let mut tasklist = std::process::Command::new("tasklist");
-    let output = tasklist.args(["/NH", "/FO", "CSV", "/FI", &format!("PID eq {pid}")]).output();
-    // The message for no match is translated, but the columns of a match are not.
-    output.ok().is_none_or(|output| {
-        !output.status.success() || String::from_utf8_lossy(&output.stdout).contains(&format!(",\"{pid}\","))
-    })
-}
-
-/// Creates a hidden temporary file in the folder of `file`. The file name contains the process ID,
-/// so that [`remove_stale_temp_files`] can tell whether the writer is still running.
-fn create_temp_file(file: &Path) -> io::Result<NamedTempFile> {
+/// Creates a hidden temporary file in the folder of `file`.
+fn create_temp_file(file: &Path) -> io::Result<(TempPath, File)> {
     let (folder, name) =
         file.parent().zip(file.file_name()).ok_or_else(|| io::Error::other("the path has no file name"))?;
+    create_locked(folder, &format!(".{}.", name.to_string_lossy()), TEMP_SUFFIX)
+}
+
+/// Creates a file with random characters between `prefix` and `suffix`. It is locked while it is open, so that other
+/// processes can tell whether its writer is still running. Dropping the path removes it.
+///
+/// # Errors
+///
+/// Returns an error if the file cannot be created.
+pub fn create_locked(folder: &Path, prefix: &str, suffix: &str) -> io::Result<(TempPath, File)> {
     // Use `make_in`, because `tempfile_in` would make the file readable only by its owner.
-    Builder::new()
-        .prefix(&format!(".{}.", name.to_string_lossy()))
-        .rand_bytes(RANDOM_LEN)
-        .suffix(&format!(".{}{TEMP_SUFFIX}", std::process::id()))
-        .make_in(folder, |path| File::create_new(path))
+    let temp_file = Builder::new().prefix(prefix).suffix(suffix).make_in(folder, |path| {
+        let file = File::create_new(path)?;
+        // On a file system without locks, no file counts as abandoned.
+        _ = file.lock();
+        // Another process may have removed it just before the lock. This error makes `make_in` try another name.
+        if path.try_exists()? { Ok(file) } else { Err(io::ErrorKind::AlreadyExists.into()) }
+    })?;
+    let (file, path) = temp_file.into_parts();
+    Ok((path, file))
+}
+
+/// Opens a file of [`create_locked`] if its writer has ended. To remove the file, keep the result until then.
+#[must_use]
+pub fn open_abandoned(path: &Path) -> Option<File> {
+    // Opening a pipe could block forever.
+    let file = path.is_file().then(|| File::open(path))?.ok()?;
+    // NFS grants only a shared lock on a file that is open for reading.
+    file.try_lock_shared().is_ok().then_some(file)
 }
 
 #[cfg(test)]
@@ -200,13 +192,13 @@ mod tests {
     }
 
     #[test]
-    fn another_process_is_alive_until_it_exits() {
-        use std::process::{Command, Stdio};
-        // On every platform, `sort` waits for the end of its input.
-        let mut child = Command::new("sort").stdin(Stdio::piped()).spawn().unwrap();
-        assert!(is_process_alive(child.id()));
-        child.wait().unwrap();
-        assert_eq!([child.id(), 0, u32::MAX].map(is_process_alive), [false; 3]);
+    fn only_abandoned_temporary_files_are_removed() {
+        let folder = tempfile::tempdir().unwrap();
+        let [file, foreign_file] = ["file", ".file.abcdef.part"].map(|name| folder.path().join(name));
+        fs::write(&foreign_file, "").unwrap();
+        let abandoned_file = create_temp_file(&file).unwrap().0.keep().unwrap();
+        write_with(&file, |_| prepare_folder(folder.path())).unwrap();
+        assert_eq!([abandoned_file, file, foreign_file].map(|path| path.exists()), [false, true, true]);
     }
 
     /// Recursively collects the Rust files in a folder.
@@ -228,7 +220,8 @@ mod tests {
         let folders =
             fs::read_dir(crates_dir).unwrap().map(|dir_entry| dir_entry.unwrap().path().join("src"));
         folders.filter(|folder| folder.is_dir()).for_each(|folder| collect_rust_files(&folder, &mut files));
-        let rename_patterns = [concat!("fs::", "rename("), concat!("Named", "TempFile")];
+        let rename_patterns =
+            [concat!("fs::", "rename("), concat!("Named", "TempFile"), concat!("_path.", "persist(")];
         files.retain(|file| {
             rename_patterns.iter().any(|pattern| fs::read_to_string(file).unwrap().contains(pattern))
         });

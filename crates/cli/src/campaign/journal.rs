@@ -1,14 +1,14 @@
 //! The journal records which seed each thread is running, so that the run can be repeated if the process dies.
 //!
 //! Each thread has a small file and overwrites it before each run. The operating system keeps the written data even if
-//! the process dies. A process that ends normally removes its files.
+//! the process dies. A process locks its files while it runs, and removes them if it ends normally.
 
-use crate::atomic_file::is_process_alive;
-use crate::output::ownership::ForeignFile;
+use crate::atomic_file::{create_locked, open_abandoned};
 use std::fs::{self, File};
 use std::io::{self, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
+use tempfile::TempPath;
 
 /// The bytes preallocated for each file, so that the journal keeps working when the disk fills up.
 const PREALLOCATED_BYTES: usize = 512;
@@ -20,7 +20,7 @@ const RECORD_TERMINATOR: char = '\0';
 /// One file per worker thread, recording the seed that the thread is running.
 #[derive(Debug)]
 pub(crate) struct SeedJournal {
-    files: Vec<(PathBuf, Mutex<File>)>,
+    files: Vec<(TempPath, Mutex<File>)>,
 }
 
 /// A simulation run that was in progress when its process died.
@@ -43,12 +43,7 @@ impl SeedJournal {
     pub(crate) fn open(folder: &Path, threads: usize) -> io::Result<Self> {
         fs::create_dir_all(folder)?;
         let create_file = |thread| {
-            let path = folder.join(format!("{}-{thread}", std::process::id()));
-            // In a container, every campaign may have the same process ID.
-            if fs::read(&path).is_ok_and(|bytes| !bytes.is_empty() && !is_journal(&bytes)) {
-                return Err(ForeignFile::error(&path));
-            }
-            let mut file = File::create(&path)?;
+            let (path, mut file) = create_locked(folder, &format!("{thread}-"), "")?;
             file.write_all(&[b' '; PREALLOCATED_BYTES])?;
             Ok((path, Mutex::new(file)))
         };
@@ -65,12 +60,6 @@ impl SeedJournal {
     }
 }
 
-impl Drop for SeedJournal {
-    fn drop(&mut self) {
-        self.files.iter().for_each(|(path, _)| _ = fs::remove_file(path));
-    }
-}
-
 /// Returns the runs that were in progress when earlier processes died, and deletes the journal
 /// files of those processes.
 pub(crate) fn take_aborted_runs(folder: &Path) -> Vec<AbortedRun> {
@@ -78,9 +67,12 @@ pub(crate) fn take_aborted_runs(folder: &Path) -> Vec<AbortedRun> {
     let mut paths: Vec<PathBuf> = dir_entries.flatten().map(|dir_entry| dir_entry.path()).collect();
     paths.sort();
     let read_record = |path: &PathBuf| {
-        let name = path.file_name().filter(|_| path.is_file())?.to_str()?;
-        let (pid, _) = name.split_once('-').filter(|(_, thread)| thread.parse::<usize>().is_ok())?;
-        let bytes = (!is_process_alive(pid.parse().ok()?)).then(|| fs::read(path).ok())??;
+        let (number, rest) = path.file_name()?.to_str()?.split_once('-')?;
+        if number.parse::<u32>().is_err() || !rest.chars().all(|c| c.is_ascii_alphanumeric()) {
+            return None;
+        }
+        let _lock = open_abandoned(path)?;
+        let bytes = fs::read(path).ok()?;
         if !is_journal(&bytes) {
             return None;
         }
@@ -116,10 +108,8 @@ mod tests {
         journal.record_start(0, "scenarios/a b.json", 1_234, "run 'scenarios/a b.json' --set name=éééé");
         journal.record_start(0, "a.json", 7, "run a.json");
         assert_eq!(take_aborted_runs(&folder), [], "this process is alive");
-        // No process can have this PID, because it exceeds the Linux limit.
-        let journal_file = folder.join(format!("{}-0", std::process::id()));
-        fs::copy(journal_file, folder.join("4294967295-0")).unwrap();
-        fs::write(folder.join("4294967295-1"), " ".repeat(PREALLOCATED_BYTES)).unwrap();
+        fs::copy(&journal.files[0].0, folder.join("0-copy")).unwrap();
+        fs::write(folder.join("1-idle"), " ".repeat(PREALLOCATED_BYTES)).unwrap();
         let expected = AbortedRun {
             scenario: "a.json".to_owned(),
             seed: 7,
@@ -138,7 +128,7 @@ mod tests {
         let journal = SeedJournal::open(&folder, 1).unwrap();
         let (scenario, rerun_command) = ("a".repeat(PREALLOCATED_BYTES), "b\n".repeat(PREALLOCATED_BYTES));
         journal.record_start(0, &scenario, u64::MAX, &rerun_command);
-        fs::copy(folder.join(format!("{}-0", std::process::id())), folder.join("4294967295-0")).unwrap();
+        fs::copy(&journal.files[0].0, folder.join("4711-0")).unwrap();
         assert_eq!(
             take_aborted_runs(&folder),
             [AbortedRun { scenario, seed: u64::MAX, rerun_command: Some(rerun_command) }]
