@@ -156,9 +156,9 @@ fn language_of(path: &str) -> &'static str {
     }
 }
 
-/// Ignores line endings and a byte order mark, which Git and editors change unasked.
+/// Ignores line endings, which Git and editors change unasked.
 fn checksum(text: &str) -> String {
-    format!("{:08x}", crc32fast::hash(text.trim_start_matches('\u{feff}').replace('\r', "").as_bytes()))
+    format!("{:08x}", crc32fast::hash(text.replace('\r', "").as_bytes()))
 }
 
 #[cfg(test)]

@@ -96,7 +96,7 @@ impl Project {
     /// Returns every error in the file, ordered by position.
     pub(crate) fn read(file: &Path, test_names: &[String]) -> Result<Self, Vec<FileError>> {
         let text = read_committed_file(file).map_err(|error| vec![*error])?;
-        parse::parse_project(file, text.trim_start_matches('\u{feff}'), test_names).map_err(|errors| {
+        parse::parse_project(file, &text, test_names).map_err(|errors| {
             errors.iter().map(|error| FileError::from_diagnostic(&error.file, error)).collect()
         })
     }

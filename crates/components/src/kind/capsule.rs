@@ -52,7 +52,7 @@ pub(crate) fn to_json(value: &impl Serialize) -> String {
 /// Returns the component whose capsule the text is meant to be, even if it is damaged.
 #[must_use]
 pub fn capsule_kind(text: &str) -> Option<ComponentKind> {
-    let document = serde_json::from_str::<serde_json::Value>(text.trim_start_matches('\u{feff}'));
+    let document = serde_json::from_str::<serde_json::Value>(text);
     kinds().find(|kind| {
         let format = kind.capsule_format;
         match &document {
@@ -69,7 +69,6 @@ impl ComponentCapsule {
     ///
     /// Gives the position and the cause if the text is not a valid capsule of this version.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let text = text.trim_start_matches('\u{feff}');
         let kind = capsule_kind(text).ok_or("it is not the capsule of a component")?;
         let Header { version } = serde_json::from_str(text).map_err(|error| error.to_string())?;
         if version != FORMAT_VERSION {

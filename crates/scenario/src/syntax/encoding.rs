@@ -24,25 +24,22 @@ impl std::error::Error for EncodingError {}
 const INVALID_UTF8_MESSAGE: &str =
     "invalid UTF-8, probably a legacy encoding such as Windows-1252 (\"ANSI\"); save the file as UTF-8";
 const INVALID_UTF16_MESSAGE: &str = "invalid UTF-16; save the file as UTF-8";
-const UTF32_MESSAGE: &str = "the file is UTF-32; save it as UTF-8";
+const ZERO_BYTES_MESSAGE: &str =
+    "the file starts with zero bytes, as in UTF-32, or UTF-16 without a byte order mark; save it as UTF-8";
 
-/// Decodes UTF-8 or UTF-16, with or without a byte order mark. Without a byte order mark, UTF-16 is
-/// recognised by the zero byte in the first character, because JSON always starts with ASCII.
+/// Decodes UTF-8, or UTF-16 with a byte order mark. The text has no mark.
 ///
 /// # Errors
 ///
 /// If the bytes are invalid. The error has the position of the first invalid character.
 pub fn decode(bytes: &[u8]) -> Result<String, EncodingError> {
     match bytes {
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => {
-            Err(EncodingError { place: (1, 1), message: UTF32_MESSAGE })
-        }
-        [0xef, 0xbb, 0xbf, rest @ ..] => decode_utf8(rest),
+        // Zeros are valid UTF-8, so a parser would report them as some error of syntax.
+        [0, ..] | [0xff, 0xfe, 0, 0, ..] => Err(EncodingError { place: (1, 1), message: ZERO_BYTES_MESSAGE }),
+        [_, 0, ..] => Err(EncodingError { place: (1, 2), message: ZERO_BYTES_MESSAGE }),
         [0xff, 0xfe, rest @ ..] => decode_utf16(rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => decode_utf16(rest, u16::from_be_bytes),
-        [1..=255, 0, ..] => decode_utf16(bytes, u16::from_le_bytes),
-        [0, 1..=255, ..] => decode_utf16(bytes, u16::from_be_bytes),
-        _ => decode_utf8(bytes),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => decode_utf8(rest),
     }
 }
 
@@ -85,7 +82,7 @@ mod tests {
     const SAMPLE_TEXT: &str = "{\n  \"about\": \"Läuft 🚣\"\n}\n";
 
     #[test]
-    fn utf8_and_utf16_decode_with_or_without_bom() {
+    fn utf8_and_marked_utf16_are_decoded_without_the_mark() {
         let code_units: Vec<u16> = SAMPLE_TEXT.encode_utf16().collect();
         let utf16_le_bytes: Vec<u8> =
             code_units.iter().flat_map(|code_unit| code_unit.to_le_bytes()).collect();
@@ -98,8 +95,6 @@ mod tests {
             with_bom(&[0xff, 0xfe], &utf16_le_bytes),
             with_bom(&[0xfe, 0xff], &utf16_be_bytes),
             utf8_bytes,
-            utf16_le_bytes,
-            utf16_be_bytes,
         ];
         assert!(encoded_files.iter().all(|file| decode(file).is_ok_and(|text| text == SAMPLE_TEXT)));
     }
@@ -119,10 +114,9 @@ mod tests {
             error_for(&[0xff, 0xfe, b'{', 0, 0, 0xd8, b'}', 0]),
             EncodingError { place: (1, 2), message: INVALID_UTF16_MESSAGE }
         );
-        assert_eq!(
-            error_for(&[0xff, 0xfe, 0, 0, b'{', 0, 0, 0]),
-            EncodingError { place: (1, 1), message: UTF32_MESSAGE }
-        );
+        for bytes in [&b"\xff\xfe\0\0{\0\0\0"[..], b"\0\0\xfe\xff\0\0\0{", b"{\0}\0", b"\0{\0}"] {
+            assert_eq!(error_for(bytes).message, ZERO_BYTES_MESSAGE, "{bytes:?}");
+        }
         assert_eq!(decode(b""), Ok(String::new()));
     }
 }

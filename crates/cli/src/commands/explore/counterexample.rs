@@ -3,12 +3,12 @@
 
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::files::read_generated_file;
 use crate::input::load::load_file;
 use crate::input::single_run;
 use crate::output::report_folder::ReportFolder;
 use crate::output::{print_error, write_error};
 use crate::replay::capsule::explain_capsule;
-use std::fs;
 use std::path::Path;
 use whitewater_campaign::batch::RunnerFactory;
 use whitewater_campaign::capsule::{explored_capsule_with, violation_messages};
@@ -56,7 +56,7 @@ pub(super) fn save_capsule(
         ));
     };
     let mut name = format!("{}-{}", violation.plan.name.replace('/', "-"), property.name());
-    let read_capsule = |name: &str| fs::read_to_string(folder.failures_dir().join(format!("{name}.json")));
+    let read_capsule = |name: &str| read_generated_file(&folder.failures_dir().join(format!("{name}.json")));
     while read_capsule(&name)
         .is_ok_and(|old_capsule| must_keep_old_capsule(&old_capsule, &text, runner_factory, exemptions))
     {

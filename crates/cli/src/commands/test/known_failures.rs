@@ -100,9 +100,8 @@ fn update_known_failure_tables(
     cause_counts: &CauseCounts,
     frequency_of: impl Fn(&Cause, u64) -> Option<FailureFrequency>,
 ) -> Result<(String, Vec<String>), String> {
-    let text_without_bom = text.trim_start_matches('\u{feff}');
     let mut document: DocumentMut =
-        text_without_bom.parse().map_err(|error: toml_edit::TomlError| error.message().to_owned())?;
+        text.parse().map_err(|error: toml_edit::TomlError| error.message().to_owned())?;
     let inline_comments = inline_list_comments(&document);
     let mut tables = take_tables(&mut document)?;
     let mut unlisted_causes: BTreeMap<&Cause, u64> = cause_counts
@@ -167,8 +166,8 @@ fn update_known_failure_tables(
     }
     document.insert(KNOWN_FAILURE_KEY, Item::ArrayOfTables(tables));
     let new_text = document.to_string().replace("\r\n", "\n");
-    let new_text = if text_without_bom.contains("\r\n") { new_text.replace('\n', "\r\n") } else { new_text };
-    Ok((format!("{}{new_text}", &text[..text.len() - text_without_bom.len()]), change_messages))
+    let new_text = if text.contains("\r\n") { new_text.replace('\n', "\r\n") } else { new_text };
+    Ok((new_text, change_messages))
 }
 
 /// Removes the known failures from the document, in whichever form they are written.
@@ -254,7 +253,7 @@ mod tests {
 
     #[test]
     fn recording_known_failures_preserves_the_rest_of_the_project_file() {
-        let text = "\u{feff}# top\nprogram = 'x'\n\n# first\n[[known_failure]]\nproperty = 'progress'\ncause = 'a'\n\
+        let text = "# top\nprogram = 'x'\n\n# first\n[[known_failure]]\nproperty = 'progress'\ncause = 'a'\n\
                     reason = 'mine'\nruns = 1 # rare\nbudget = 5_000\n\n[options]\npre_vote = true\n";
         let (new_text, change_messages) = update_known_failure_tables(
             &text.replace('\n', "\r\n"),

@@ -119,7 +119,7 @@ impl ImportedHistory {
     ///
     /// Returns the position and cause of the first error in the file.
     pub fn read_with(text: &str, options: &Options) -> Result<Self, ParseError> {
-        let mut text = Cow::from(text.trim_start_matches('\u{feff}').trim_end_matches('\u{1a}'));
+        let mut text = Cow::from(text.trim_end_matches('\u{1a}'));
         if text.contains('\r') {
             text = text.replace("\r\n", "\n").replace('\r', "\n").into();
         }
