@@ -62,10 +62,10 @@ pub(crate) struct Source<'a> {
 impl Source<'_> {
     /// Creates a diagnostic for a byte range. Only the first line of the range is underlined.
     pub(crate) fn diagnostic(self, range: Range<usize>, message: &str, help: Option<String>) -> Diagnostic {
-        let start = floor_char_boundary(self.text, range.start);
+        let start = self.text.floor_char_boundary(range.start);
         let line_start = self.text[..start].rfind('\n').map_or(0, |newline_offset| newline_offset + 1);
         let line_end = self.text[start..].find(['\n', '\r']).map_or(self.text.len(), |length| start + length);
-        let end = floor_char_boundary(self.text, range.end).clamp(start, line_end);
+        let end = self.text.floor_char_boundary(range.end).clamp(start, line_end);
         let chars_before = self.text[line_start..start].chars().count();
         let width = self.text[start..end].chars().count().max(1);
         let skipped_chars = if chars_before + width > MAX_LINE_LENGTH {
@@ -109,11 +109,6 @@ impl Diagnostic {
 /// Truncates a message and replaces its control characters.
 fn sanitize_message(message: &str) -> String {
     message.chars().take(MAX_MESSAGE_LENGTH).map(to_printable).collect()
-}
-
-/// The last character boundary at or before `offset`.
-fn floor_char_boundary(text: &str, offset: usize) -> usize {
-    (0..=offset.min(text.len())).rev().find(|&offset| text.is_char_boundary(offset)).unwrap_or(0)
 }
 
 /// Returns true for control characters, including those that change the text direction.
