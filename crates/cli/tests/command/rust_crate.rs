@@ -88,7 +88,7 @@ fn new_rejects_existing_or_invalid_names_and_writes_nothing() {
         (&["mine"][..], 2, "error: mine already exists; choose another name"),
         (&["file"], 2, "error: file already exists"),
         (&["9lives"], 2, "use a to z, 0 to 9 and dashes, beginning with a letter"),
-        (&["../up"], 2, "use a to z, 0 to 9 and dashes, beginning with a letter"),
+        (&["../up"], 2, "a path must exist"),
         (&["build"], 2, "Cargo reserves this name; choose another name"),
         (&["whitewater"], 2, "names that start with `whitewater` are reserved; choose another name"),
         (&["new", "--path", "mine"], 2, "error: mine does not contain the crate whitewater; pass a checkout"),

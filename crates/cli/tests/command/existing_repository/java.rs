@@ -4,11 +4,16 @@ use super::files_of;
 use crate::common::temp_dir_with;
 use crate::component::{ComponentProject, assert_contains};
 
+/// The text of a `pom.xml` is the content of its root element.
 fn module(name: &str, files: &[(&str, &str)]) -> ComponentProject {
+    let texts = Vec::from_iter(files.iter().map(|(file, text)| {
+        if file.ends_with("pom.xml") { format!("<project>{text}</project>") } else { (*text).to_owned() }
+    }));
+    let files = Vec::from_iter(files.iter().zip(&texts).map(|(file, text)| (file.0, &**text)));
     let project = ComponentProject::new(name);
     temp_dir_with(
         name,
-        &[files, &[("a/src/main/java/Kv.java", "class Kv {}"), ("settings.gradle", "")]].concat(),
+        &[&files[..], &[("a/src/main/java/Kv.java", "class Kv {}"), ("settings.gradle", "")]].concat(),
     );
     project
 }
@@ -17,25 +22,35 @@ const NEW: &[&str] = &["new", ".", "--kit", "machine"];
 
 #[test]
 fn client_is_copied_only_where_tests_compile_for_java_17() {
-    let plugin = |name, text| format!("<plugin><artifactId>maven-{name}-plugin</artifactId>{text}</plugin>");
+    let plugin = |name, text| {
+        let configuration = format!("<configuration>{text}</configuration>");
+        format!(
+            "<build><plugins><plugin><artifactId>maven-{name}-plugin</artifactId>{configuration}</plugin></plugins></build>"
+        )
+    };
+    let properties = |text| format!("<properties>{text}</properties>");
     let by_property = plugin("compiler", "<release>\n${jdk}\n</release>");
-    let with_javadoc =
-        plugin("javadoc", "<source>8</source>") + "<maven.compiler.source>N</maven.compiler.source>";
+    let source = properties("<maven.compiler.source>N</maven.compiler.source>");
+    let release_21 = properties("<maven.compiler.release>21</maven.compiler.release>");
     let (pom, gradle, kotlin) = ("a/pom.xml", "a/build.gradle", "a/build.gradle.kts");
     let cases: [&[(&str, &str)]; 15] = [
-        &[(pom, "<jdk>N</jdk><x>21</x><maven.compiler.release>${jdk}</maven.compiler.release>")],
+        &[(pom, &properties("<jdk>N</jdk><x>21</x><maven.compiler.release>${jdk}</maven.compiler.release>"))],
         &[
-            (pom, "<parent>p</parent><jdk>${b}</jdk><b>N</b>"),
-            ("pom.xml", &format!("<jdk>21</jdk>{by_property}")),
+            (pom, "<parent/><properties><jdk>${b}</jdk><b>N</b></properties>"),
+            ("pom.xml", &(properties("<jdk>21</jdk>") + &by_property)),
         ],
-        &[(pom, "<parent><relativePath>../p</relativePath></parent>"), ("p/pom.xml", "<release>N</release>")],
+        &[(pom, "<parent><relativePath>../p</relativePath></parent>"), ("p/pom.xml", &source)],
         &[
-            (pom, "<!-- <release>21</release> --><java.version>N</java.version>"),
-            ("pom.xml", "<source>21</source>"),
+            (pom, &format!("<!-- {release_21} -->{}", properties("<java.version>N</java.version>"))),
+            ("pom.xml", &release_21),
         ],
-        &[(pom, "<profiles><release>21</release></profiles><source>N</source>")],
-        &[(pom, &with_javadoc)],
-        &[(pom, "<release>8</release><maven.compiler.testRelease>N</maven.compiler.testRelease>")],
+        &[(pom, &format!("<profiles><profile>{release_21}</profile></profiles>{source}"))],
+        &[(pom, &(plugin("javadoc", "<source>8</source>") + &source))],
+        &[(
+            pom,
+            &(plugin("compiler", "<release>8</release>")
+                + &properties("<maven.compiler.testRelease>N</maven.compiler.testRelease>")),
+        )],
         &[(gradle, "// sourceCompatibility = 21\nsourceCompatibility = JavaVersion.VERSION_N")],
         &[(
             gradle,
@@ -70,12 +85,14 @@ fn client_is_copied_only_where_tests_compile_for_java_17() {
     }
     let project = module("java-release", &[(pom, &by_property)]);
     assert_contains(&project.run(NEW, 0), "note: the client needs Java 17");
+    let project = module("java-release", &[(pom, "<build>")]);
+    assert_contains(&project.run(NEW, 0), "pom.xml, which is not valid XML");
 }
 
 #[test]
 fn test_goes_where_the_build_looks() {
     for (file, text) in [
-        ("a/pom.xml", "<testSourceDirectory>${project.basedir}/checks</testSourceDirectory>"),
+        ("a/pom.xml", "<build><testSourceDirectory>${project.basedir}/checks</testSourceDirectory></build>"),
         ("a/build.gradle", "sourceSets {\n  test {\n    java.srcDirs = ['checks']\n  }\n}"),
     ] {
         let project = module("java-folder", &[(file, text), ("mvnw", ""), ("gradlew", "")]);

@@ -27,9 +27,12 @@ fn files_of(project: &ComponentProject) -> BTreeMap<PathBuf, Option<String>> {
 
 fn repository(name: &str, files: &[(&str, &str)]) -> ComponentProject {
     let project = ComponentProject::new(&format!("existing-{name}"));
-    for (file, text) in
-        files.iter().chain(&[(".git", ""), ("go.mod", ""), ("Cargo.toml", MANIFEST), ("pom.xml", "junit")])
-    {
+    for (file, text) in files.iter().chain(&[
+        (".git", ""),
+        ("go.mod", ""),
+        ("Cargo.toml", MANIFEST),
+        ("pom.xml", "<project>junit</project>"),
+    ]) {
         std::fs::create_dir_all(project.path().join(file).parent().unwrap()).unwrap();
         project.write(file, text);
     }
@@ -165,8 +168,10 @@ fn unsupported_openraft_gets_no_conflicting_dependency() {
 #[test]
 fn java_client_is_not_copied_where_it_would_not_compile() {
     let project = repository("java", &[("src/main/java/Kv.java", "class Kv {}")]);
-    project.write("pom.xml", "<source>1.8</source>\n");
+    let pom =
+        |more| format!("<project><properties><java.version>1.8</java.version>{more}</properties></project>");
+    project.write("pom.xml", &pom(""));
     assert_contains(&project.run(&["new", ".", "--kit", "machine"], 2), "for Java 8");
-    project.write("pom.xml", "<source>1.8</source>\n<testRelease>17</testRelease>");
+    project.write("pom.xml", &pom("<maven.compiler.testRelease>17</maven.compiler.testRelease>"));
     project.run(&["new", ".", "--kit", "machine"], 0);
 }
