@@ -18,7 +18,7 @@ use crate::syntax::diagnostic::{Diagnostic, Severity, Source};
 use crate::syntax::json5::json5_replacements;
 use crate::syntax::patch::PatchedText;
 use crate::syntax::path::JsonPath;
-use crate::syntax::problem::{MAX_PROBLEMS, Problem, error_offset, simplify_serde_message};
+use crate::syntax::problem::{MAX_PROBLEMS, Problem, error_offset, syntax_message};
 use crate::syntax::setting::Setting;
 use crate::syntax::spans::{JsonContents, JsonField, JsonNode};
 use crate::validate::{find_errors, find_warnings};
@@ -269,5 +269,5 @@ fn normalize_json(text: &str) -> Result<PatchedText, Problem> {
         _ => patched_text.source_range_of(&(error_offset(json_text, &error)..json_text.len())).1.start,
     };
     Err(advice::for_syntax(text, source_offset)
-        .unwrap_or_else(|| problem_at(source_offset, &simplify_serde_message(&error.to_string()))))
+        .unwrap_or_else(|| problem_at(source_offset, &syntax_message(&error))))
 }

@@ -6,24 +6,22 @@
 //! the field's value. Placeholders are chosen to avoid further errors: for example, the node count
 //! and the run duration are the largest allowed.
 
-use crate::advice::{Advice, Mistake, unknown_name};
+use crate::advice::{Advice, Mistake};
 use crate::file::ScenarioFile;
+use crate::syntax::deserialize::deserialize;
 use crate::syntax::patch::PatchedText;
 use crate::syntax::path::PathStep;
-use crate::syntax::problem::{EXPECTED_PAIR_MESSAGE, MAX_PROBLEMS, Problem, simplify_serde_message};
+use crate::syntax::problem::{MAX_PROBLEMS, Problem};
 use crate::syntax::repairs::{Repairs, shift_range};
 use crate::syntax::spans::{JsonContents, JsonField, JsonNode, LocatedValue, MAX_JSON_DEPTH};
 use crate::syntax::suggest::closest_match;
+use crate::syntax::value_error::{ValueError, ValueErrorKind};
 use crate::validate::is_valid_at;
-use serde_path_to_error::Segment;
 use std::ops::Range;
 
 /// The maximum number of deserialization passes. Repairing one error can take several passes, because
 /// the values that enclose the error may have to be removed too. Few files reach this limit.
 const MAX_REPAIR_PASSES: usize = 4 * MAX_PROBLEMS;
-
-/// The error message for an object that must have exactly one field.
-const SINGLE_FIELD_MESSAGE: &str = "expected an object with a single field";
 
 /// The value that error recovery inserts for each missing required field, by field name. The values
 /// are chosen to cause as few further errors as possible, and errors inside them are suppressed.
@@ -93,8 +91,7 @@ impl<'t> Repairer<'t> {
                 break;
             }
             let span_tree = self.parse_span_tree()?;
-            let mut deserializer = serde_json::Deserializer::from_str(self.text.text());
-            let error = match serde_path_to_error::deserialize::<_, ScenarioFile>(&mut deserializer) {
+            let error = match deserialize::<ScenarioFile>(&span_tree, self.text.text()) {
                 Ok(file) => {
                     let span_tree =
                         if self.reject_nulls(&span_tree) { self.parse_span_tree()? } else { span_tree };
@@ -102,12 +99,7 @@ impl<'t> Repairer<'t> {
                 }
                 Err(error) => error,
             };
-            let message = simplify_serde_message(&error.inner().to_string());
-            let location = ErrorLocation::new(self.text.text(), &span_tree, error.path(), &message);
-            self.report_and_repair(
-                &location,
-                location.reword_serde_message(self.text.text(), message.clone()),
-            )?;
+            self.report_and_repair(&ErrorLocation::new(self.text.text(), &span_tree, &error), &error)?;
         }
         None
     }
@@ -149,25 +141,28 @@ impl<'t> Repairer<'t> {
 
     /// Reports a deserialization error and repairs the text. Returns `None` if the error concerns the
     /// whole file and so cannot be repaired.
-    fn report_and_repair(&mut self, location: &ErrorLocation<'_>, message: String) -> Option<()> {
+    fn report_and_repair(&mut self, location: &ErrorLocation<'_>, error: &ValueError<'_>) -> Option<()> {
         let fields = location.enclosing_fields.iter().map(|(name, ..)| *name).collect();
         let mistake = Mistake {
             text: self.text.text(),
             fields,
             value: location.located_value.node,
-            message: &message,
+            message: &error.message,
             is_valid_at,
         };
         let Advice { message: better_message, help, meant, rewritten } = mistake.advise();
         let meant = meant.filter(|_| location.is_in_key());
-        let placeholder = self.placeholder_for(location.located_value.node, &message);
-        let spelling_fix = suggestion_for(&message)
+        let placeholder = self.placeholder_for(location.located_value.node, error);
+        let spelling_fix = suggestion_for(error)
             .filter(|name| meant.as_deref() == Some(name))
             .and_then(|name| Some((location.misspelled_key_range(name)?, name)));
-        if !self.is_cascading_error(location, &message) {
+        if !self.is_cascading_error(location, error) {
             self.problems.push(Problem {
                 help,
-                ..Problem::new(location.underline_range.clone(), better_message.unwrap_or(message.clone()))
+                ..Problem::new(
+                    location.underline_range.clone(),
+                    better_message.unwrap_or(error.message.clone()),
+                )
             });
         }
         if let Some((_, range, parent_offset)) =
@@ -190,9 +185,9 @@ impl<'t> Repairer<'t> {
     }
 
     /// Returns true if the error occurs only because an earlier repair removed a malformed value.
-    fn is_cascading_error(&self, location: &ErrorLocation<'_>, message: &str) -> bool {
+    fn is_cascading_error(&self, location: &ErrorLocation<'_>, error: &ValueError<'_>) -> bool {
         let start = location.located_value.node.range.start;
-        match missing_field_name(message) {
+        match error.missing_field_name() {
             Some(name) => self.repairs.field_was_removed(start, name),
             None => location.located_value.range_with_key.is_some() && self.repairs.has_removal_in(start),
         }
@@ -200,15 +195,15 @@ impl<'t> Repairer<'t> {
 
     /// Returns the offset and text of the placeholder to insert for a missing field. For a `[min, max]`
     /// pair that has only one value, the placeholder is a copy of that value.
-    fn placeholder_for(&self, json_node: &JsonNode, message: &str) -> Option<(usize, String)> {
-        match (missing_field_name(message), &json_node.contents) {
+    fn placeholder_for(&self, json_node: &JsonNode, error: &ValueError<'_>) -> Option<(usize, String)> {
+        match (error.missing_field_name(), &json_node.contents) {
             (Some(name), JsonContents::Object(fields)) => {
                 let (_, value) = FIELD_PLACEHOLDERS.iter().find(|(field_name, _)| *field_name == name)?;
                 let comma = if fields.is_empty() { "" } else { ", " };
                 Some((json_node.range.start + 1, format!("\"{name}\": {value}{comma}")))
             }
             (None, JsonContents::List(elements))
-                if message == EXPECTED_PAIR_MESSAGE && elements.len() == 1 =>
+                if error.kind == ValueErrorKind::WrongLength && elements.len() == 1 =>
             {
                 let text = &self.text.text()[elements[0].range.clone()];
                 Some((json_node.range.end - 1, format!(", {text}")))
@@ -264,16 +259,11 @@ struct ErrorLocation<'a> {
 }
 
 impl<'a> ErrorLocation<'a> {
-    /// Locates an error about the value at `path`. Underlines the name of an unknown field, or the
+    /// Locates the value of an error. Underlines the name of an unknown field, or the
     /// opening brace of an object with a missing field.
-    fn new(
-        text: &str,
-        span_tree: &'a JsonNode,
-        path: &'a serde_path_to_error::Path,
-        message: &'a str,
-    ) -> Self {
-        let unknown_name = message.strip_prefix("unknown ").and_then(|rest| rest.split('`').nth(1));
-        let mut path_steps: Vec<PathStep<'_>> = path.iter().filter_map(to_path_step).collect();
+    fn new(text: &str, span_tree: &'a JsonNode, error: &'a ValueError<'a>) -> Self {
+        let unknown_name = error.unknown_name();
+        let mut path_steps = error.path.clone();
         path_steps.extend(unknown_name.map(PathStep::Field));
         let mut located_value = LocatedValue { node: span_tree, range_with_key: None };
         let (mut parent_offset, mut last_step) = (None, None);
@@ -299,7 +289,7 @@ impl<'a> ErrorLocation<'a> {
                 enclosing_fields.pop();
             }
         }
-        if missing_field_name(message).is_some() {
+        if error.missing_field_name().is_some() {
             underline_range.end = underline_range.start + 1;
         }
         Self { located_value, parent_offset, sibling_fields, enclosing_fields, underline_range }
@@ -317,53 +307,15 @@ impl<'a> ErrorLocation<'a> {
             self.sibling_fields.iter().find(|field| field.value.range == self.located_value.node.range);
         error_field.filter(|_| self.is_in_key() && name_is_unused).map(|field| field.key_range.clone())
     }
-
-    /// Rewrites serde's confusing error messages about `[min, max]` pairs and enum variant arguments.
-    fn reword_serde_message(&self, text: &str, message: String) -> String {
-        let snippet = &text[self.underline_range.clone()];
-        match (message.as_str(), &self.located_value.node.contents) {
-            ("expected value", JsonContents::Scalar) => {
-                "expected a string, or an object with a single field".to_owned()
-            }
-            ("expected value", JsonContents::Object(_) | JsonContents::List(_)) => {
-                SINGLE_FIELD_MESSAGE.to_owned()
-            }
-            ("invalid type: unit variant, expected newtype variant", _) => {
-                format!("{snippet} requires arguments: write {{{snippet}: ...}}")
-            }
-            (message, JsonContents::Object(_)) if message.starts_with("trailing") => {
-                SINGLE_FIELD_MESSAGE.to_owned()
-            }
-            (message, _) if message.starts_with("trailing") => EXPECTED_PAIR_MESSAGE.to_owned(),
-            (message, _) if message.ends_with(", expected unit") => {
-                "this name takes no arguments; write it as a plain string".to_owned()
-            }
-            _ => message,
-        }
-    }
 }
 
-fn to_path_step(segment: &Segment) -> Option<PathStep<'_>> {
-    match segment {
-        Segment::Seq { index } => Some(PathStep::Item(*index)),
-        Segment::Map { key: field_name } => Some(PathStep::Field(field_name)),
-        Segment::Enum { variant } => Some(PathStep::Field(variant)),
-        Segment::Unknown => None,
-    }
-}
-
-/// Extracts the field name from a serde error message such as "missing field `a`".
-fn missing_field_name(message: &str) -> Option<&str> {
-    message.strip_prefix("missing field `")?.strip_suffix('`')
-}
-
-/// Suggests a correction, given a message such as "unknown ... `a`, expected one of `b`, `c`".
-fn suggestion_for(message: &str) -> Option<&str> {
-    let (unknown_word, known_words) = unknown_name(message)?;
+/// Suggests a correction for an unknown name.
+fn suggestion_for<'e>(error: &'e ValueError<'_>) -> Option<&'e str> {
+    let ValueErrorKind::UnknownName { name, known } = &error.kind else { return None };
     // People also lengthen a name, as in `transfer_leadership`.
-    let first_part = unknown_word.split_once('_').map(|(first_part, _)| first_part);
-    closest_match(unknown_word, known_words.iter().copied())
-        .or_else(|| first_part.filter(|part| known_words.contains(part)))
+    let first_part = name.split_once('_').map(|(first_part, _)| first_part);
+    closest_match(name, known.iter().map(String::as_str))
+        .or_else(|| first_part.filter(|part| known.iter().any(|known_name| known_name == part)))
 }
 
 #[cfg(test)]

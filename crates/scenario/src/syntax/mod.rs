@@ -1,6 +1,7 @@
 //! The syntax layer: decodes a file's bytes, parses JSON with source positions, and formats
 //! diagnostics that point into the text.
 
+pub(crate) mod deserialize;
 pub(crate) mod diagnostic;
 pub mod encoding;
 pub(crate) mod json;
@@ -14,3 +15,4 @@ pub(crate) mod repairs;
 pub mod setting;
 pub(crate) mod spans;
 pub(crate) mod suggest;
+pub(crate) mod value_error;

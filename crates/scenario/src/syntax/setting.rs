@@ -9,7 +9,7 @@ use crate::syntax::diagnostic::Severity;
 use crate::syntax::diagnostic::{Diagnostic, Source};
 use crate::syntax::lexer::{Lexer, SyntaxError, Token, TokenKind};
 use crate::syntax::path::PathStep;
-use crate::syntax::problem::{error_offset, simplify_serde_message};
+use crate::syntax::problem::{error_offset, syntax_message};
 use serde::de::IgnoredAny;
 use std::ops::Range;
 
@@ -204,7 +204,7 @@ fn is_json_value(value: &str) -> Result<bool, SyntaxError> {
     if !value.trim_start().starts_with(['{', '[', '"']) {
         return Ok(false);
     }
-    let message = simplify_serde_message(&error.to_string());
+    let message = syntax_message(&error);
     Err(syntax_error(if error.is_eof() { value.len() } else { error_offset(value, &error) }, &message))
 }
 

@@ -66,9 +66,8 @@ pub(crate) fn find_errors(
 
 /// Returns true if this JSON, which has no shorthands, is a file without an error in `range`.
 pub(crate) fn is_valid_at(text: &str, range: Range<usize>) -> bool {
-    let (Ok(mut file), Ok(span_tree)) = (serde_json::from_str(text), JsonNode::parse(text)) else {
-        return false;
-    };
+    let Ok(span_tree) = JsonNode::parse(text) else { return false };
+    let Ok(mut file) = crate::syntax::deserialize::deserialize(&span_tree, text) else { return false };
     read_references(&mut file, text, &span_tree);
     find_errors(&file, text, &span_tree, &Repairs::default())
         .iter()
