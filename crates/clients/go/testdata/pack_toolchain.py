@@ -12,7 +12,8 @@ def pack(root: Path, module: str, archive: zipfile.ZipFile) -> None:
     for folder, subfolders, names in os.walk(root):
         subfolders[:] = [name for name in subfolders if name not in UNUSED_FOLDERS]
         for name in names:
-            if not name.endswith("_test.go"):
+            # A toolchain that was itself downloaded has both names of each go.mod.
+            if not name.endswith("_test.go") and name != "_go.mod":
                 # A module cannot contain another, so the go command restores these names after the download.
                 packed = Path(folder, "_go.mod" if name == "go.mod" else name).relative_to(root)
                 archive.write(Path(folder, name), f"{module}/{packed.as_posix()}")
