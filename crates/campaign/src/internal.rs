@@ -21,14 +21,12 @@ use crate::recording::Recording;
 use crate::runner::fuzz::CauseCounts;
 use crate::runner::run::{RunEvent, RunOptions, RunOrder, run_batches};
 use crate::summary::Summary;
-use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::measure::MeasureBound;
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::internal::RunDetails;
-use whitewater_sim::internal::{CapacitySample, ExpectationKind, Periods};
-use whitewater_sim::verdict::{ExpectationResult, Verdict};
+use whitewater_sim::internal::{CapacitySample, Periods};
+use whitewater_sim::verdict::{ExpectationKey, ExpectationKind, ExpectationResult, Verdict};
 
 /// The lags and queues of a run with `capacity`.
 #[must_use]
@@ -77,7 +75,7 @@ pub fn undecided_runs(summary: &Summary) -> u64 {
 pub fn overall_misses(
     summary: &Summary,
     scenario: &Scenario,
-) -> Vec<(String, Option<(MeasureBound, ExpectationResult)>)> {
+) -> Vec<(ExpectationKey, Option<(MeasureBound, ExpectationResult)>)> {
     summary.evaluate(scenario).overall_misses().collect()
 }
 
@@ -101,8 +99,8 @@ pub fn omitted(recording: &Recording) -> Option<&Omitted> {
     recording.omitted.as_ref()
 }
 
-/// Like [`run_with_causes`](crate::run::run_with_causes). `outline` receives the faults, elections and commits of the
-/// first run that ends. While no run ends, `on_wait` is called ten times per second with the virtual time and the `run_for`
+/// Like [`run_with_causes`](crate::run::run_with_causes). With `keeps_outlines`, each verdict has its run's faults,
+/// elections and commits. While no run ends, `on_wait` is called ten times per second with the virtual time and the `run_for`
 /// of the run that has the most time left.
 pub fn run_with_outline(
     batches: &[Batch<'_>],
@@ -110,9 +108,9 @@ pub fn run_with_outline(
     abort: &AtomicBool,
     on_event: &mut dyn FnMut(RunEvent<'_>),
     on_wait: &mut dyn FnMut(Nanos, Nanos),
-    outline: Option<&OnceLock<RunDetails>>,
+    keeps_outlines: bool,
 ) -> (Vec<Summary>, CauseCounts) {
-    run_batches(batches, options, abort, on_event, RunOrder::ByBatch, on_wait, outline)
+    run_batches(batches, options, abort, on_event, RunOrder::ByBatch, on_wait, keeps_outlines)
 }
 
 /// Like [`run_with_outline`], but runs one seed of each batch in turn. After an abort, all batches have the results of
@@ -125,5 +123,5 @@ pub fn run_in_rounds(
     on_verdict: &mut dyn FnMut(usize, &Verdict),
     on_wait: &mut dyn FnMut(Nanos, Nanos),
 ) -> (Vec<Summary>, CauseCounts) {
-    run_batches(batches, options, abort, on_event, RunOrder::InRounds(on_verdict), on_wait, None)
+    run_batches(batches, options, abort, on_event, RunOrder::InRounds(on_verdict), on_wait, false)
 }

@@ -15,7 +15,6 @@ use whitewater_check::property::PropertyClass;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
-use whitewater_sim::internal::RunDetails;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::scene::RunObserver;
@@ -64,8 +63,6 @@ pub enum Keep {
 #[derive(Debug)]
 pub struct SeedRun {
     verdict: Verdict,
-    /// Empty after a recording or an observer, which leave the details with the runner.
-    details: RunDetails,
     recording: Option<Recording>,
     node_log: NodeLog,
     stops_early: bool,
@@ -113,10 +110,6 @@ impl SeedRun {
             self.verdict.trace = recording.into_records();
         }
         (self.verdict, self.node_log)
-    }
-
-    pub(crate) fn into_details(self) -> (Verdict, RunDetails) {
-        (self.verdict, self.details)
     }
 
     /// Returns true if a violation of a protocol invariant would have ended the run.
@@ -232,20 +225,14 @@ impl Attempts<'_> {
 
     fn simulate(&mut self, plan: Plan, settings: &Settings) -> Result<SeedRun, Unsupported> {
         let verdict = self.runner.run(plan, settings)?;
-        Ok(SeedRun { details: self.runner.take_details(), ..self.judge(verdict, settings) })
+        Ok(self.judge(verdict, settings))
     }
 
     fn judge(&self, mut verdict: Verdict, settings: &Settings) -> SeedRun {
         if let Some(scenario) = self.sole_run_of {
             judge_alone(scenario, &mut verdict);
         }
-        SeedRun {
-            verdict,
-            details: RunDetails::default(),
-            recording: None,
-            node_log: NodeLog::default(),
-            stops_early: settings.stop_early,
-        }
+        SeedRun { verdict, recording: None, node_log: NodeLog::default(), stops_early: settings.stop_early }
     }
 
     fn trace_unless_long(&mut self, plan: Plan, settings: &Settings) -> Result<SeedRun, Unsupported> {
@@ -296,9 +283,8 @@ impl Attempts<'_> {
                 return whole_run;
             }
         }
-        let window = window_around_failure(plan, &run.verdict, &run.details);
-        run.recording =
-            Some(record_window(self.runner, plan, settings, &mut run.verdict, &run.details, window)?);
+        let window = window_around_failure(plan, &run.verdict);
+        run.recording = Some(record_window(self.runner, plan, settings, &mut run.verdict, window)?);
         Ok(run)
     }
 }

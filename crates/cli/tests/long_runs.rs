@@ -175,7 +175,7 @@ fn window_has_the_states_of_the_whole_run_and_blames_no_other_step() {
         else {
             continue;
         };
-        let (details, first_step) = (runner.take_details(), at.step - 300);
+        let first_step = at.step - 300;
         let window = TraceWindow {
             first_step,
             first_time: u64::MAX,
@@ -184,7 +184,7 @@ fn window_has_the_states_of_the_whole_run_and_blames_no_other_step() {
             last_time: u64::MAX,
             forgets: true,
         };
-        let part = record_window(runner.as_mut(), &plan, &settings, &mut verdict, &details, window).unwrap();
+        let part = record_window(runner.as_mut(), &plan, &settings, &mut verdict, window).unwrap();
         let (_, whole) = record(runner.as_mut(), plan, &settings).unwrap();
         for (moment, info) in part.moments().iter().enumerate().skip(1) {
             let Some((step, node)) = info.ended else { continue };

@@ -4,7 +4,7 @@ pub use crate::action_reports::{
     ActionReport, ActionReports, ActionWait, DiskReplacementWait, InboxObstacle, NoEffect,
 };
 pub use crate::capacity::series::CapacitySample;
-pub use crate::measures::bounds::{bound_key, check_measure_bound, has_value_beyond};
+pub use crate::measures::bounds::{check_measure_bound, has_value_beyond};
 pub use crate::net::tcp::Transport;
 pub use crate::options::StandardOption;
 pub use crate::record::node_log::StagedValue;
@@ -13,15 +13,8 @@ pub use crate::record::uncaught_errors::UncaughtErrors;
 pub use crate::recovery::allowances::DESIGN_REASONS;
 pub use crate::recovery::stall::UselessLeader;
 pub use crate::recovery::stall_text::{capacity_heading, is_stalled_request, names_probe};
-pub use crate::run::details::RunDetails;
 pub use crate::run::window::TraceWindow;
 pub use crate::sightings::{SeenMessage, Sighting};
-pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind, expectation_title};
-pub use crate::verdict::measured::{
-    EarlyEnd, has_late_commits, has_late_condition, is_known_failure, is_unmet_cause, read_unmet_fact,
-    unexpected_stall, unmet_cause, unmet_fact,
-};
-pub use crate::world::expectations::claim_key;
 
 /// Functions that report whether a run ran out of memory, and whether there is enough memory to
 /// render a trace as text.

@@ -70,4 +70,4 @@ pub use whitewater_scenario::{
     distribution, draws, family, ladder, measure, per_node, plan, predicate, scenario, text,
 };
 pub use world::panic;
-pub use world::{expectations, scene};
+pub use world::scene;

@@ -5,9 +5,7 @@
 //! allocation to find out whether there is room to grow.
 
 use crate::environment::Environment;
-use crate::verdict::Verdict;
-use crate::verdict::kind::SIMULATOR_LIMIT;
-use crate::verdict::measured::{EarlyEnd, OUT_OF_MEMORY};
+use crate::verdict::{EarlyEnd, Verdict};
 use crate::world::scene::RunObserver;
 use std::hint::black_box;
 
@@ -78,7 +76,7 @@ pub fn has_memory_to_render_trace(verdict: &Verdict) -> bool {
 /// seed may end at a different step next time.
 #[must_use]
 pub fn ran_out_of_memory(verdict: &Verdict) -> bool {
-    EarlyEnd::of_run(verdict) == Some(EarlyEnd::OutOfMemory)
+    verdict.early_end() == Some(EarlyEnd::OutOfMemory)
 }
 
 fn can_allocate(bytes: u64) -> bool {
@@ -94,7 +92,7 @@ fn can_allocate(bytes: u64) -> bool {
 /// Describes how far a run got before it ran out of memory.
 pub(crate) fn out_of_memory_message(environment: &Environment) -> String {
     format!(
-        "{SIMULATOR_LIMIT}: {OUT_OF_MEMORY} after {} ms of virtual time, {} steps and {} client operations; \
+        "out of memory after {} ms of virtual time, {} steps and {} client operations; \
          shorten `run_for` or reduce the load",
         environment.now / 1_000_000,
         environment.step_count,

@@ -1,17 +1,18 @@
 //! The result of one run: property violations, expectation results, counters and metrics.
 
-pub(crate) mod kind;
-pub(crate) mod measured;
+mod details;
+mod key;
+mod result;
 
+pub use details::RunDetails;
+pub use key::{ExpectationKey, ExpectationKind};
+pub use result::{EarlyEnd, ExpectationResult, Remark, is_unmet_cause, unmet_cause};
 pub use whitewater_scenario::ladder::StepDigest;
 
 use crate::record::actions::ActionLog;
 use crate::record::trace::Record;
-use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
-use crate::verdict::measured::{EarlyEnd, actual_values, lacks_subject};
-use whitewater_check::finding::{Finding, InvariantViolation};
+use whitewater_check::finding::{FactKind, Finding, InvariantViolation};
 use whitewater_check::history::History;
-use whitewater_check::internal::is_stale_read;
 use whitewater_check::markers::Markers;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
@@ -74,6 +75,8 @@ pub struct Verdict {
     pub story: Option<Box<ActionLog>>,
     /// The trace, if the settings request it.
     pub trace: Vec<Record>,
+    /// The results that do not decide the outcome.
+    pub details: RunDetails,
 }
 
 /// The outcome of the recovery phase, which checks liveness after faults end.
@@ -87,106 +90,6 @@ pub enum RecoveryOutcome {
     Stalled,
     /// The check was skipped: an injected fault prevents recovery. [`Verdict::liveness_skip_reason`] gives the reason.
     Impossible,
-}
-
-/// The result of evaluating one expectation.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ExpectationResult {
-    /// The key that identifies the expectation. Saved failing runs and campaign results store the key,
-    /// so its text never changes. For display, use [`ExpectationResult::sentence`] or
-    /// [`ExpectationResult::title_for_key`].
-    pub what: String,
-    /// The observed value or outcome, as text.
-    pub measured: String,
-    /// Whether the expectation was met.
-    pub held: bool,
-    /// Whether the expectation is evaluated over all seeds of a campaign rather than this run alone.
-    pub over_seeds: bool,
-}
-
-impl ExpectationResult {
-    /// The display title for the expectation `key`, for example `cluster recovers after faults end`.
-    #[must_use]
-    pub fn title_for_key(key: &str) -> &str {
-        match ExpectationKind::from_key(key) {
-            ExpectationKind::Recovery => "cluster recovers after faults end",
-            ExpectationKind::RecoverySkipped => "recovery not checked",
-            ExpectationKind::ProbeOmitted => "recovery partly checked",
-            ExpectationKind::SearchFinishes => "linearizability search finishes",
-            ExpectationKind::TimelineRuns => "every timeline action runs",
-            ExpectationKind::Termination => "run terminates",
-            ExpectationKind::Violation(_)
-            | ExpectationKind::LeaderWithin(_)
-            | ExpectationKind::CommittedAtLeast(_)
-            | ExpectationKind::Condition(..)
-            | ExpectationKind::Percentile(..)
-            | ExpectationKind::Measurement(_)
-            | ExpectationKind::Other(_) => key,
-        }
-    }
-
-    /// The expectation and its result as one sentence, for example `no leader was elected within 1.000s`.
-    #[must_use]
-    pub fn sentence(&self) -> String {
-        let Self { what: key, measured, .. } = self;
-        if self.held {
-            return format!("{}: {measured}", kind::expectation_title(key));
-        }
-        let actual_values = actual_values(self);
-        match self.kind() {
-            ExpectationKind::Recovery | ExpectationKind::SearchFinishes if lacks_subject(self) => {
-                format!("{}: {measured}", Self::title_for_key(key))
-            }
-            // For these kinds, the measured text is already a complete sentence.
-            ExpectationKind::Recovery | ExpectationKind::SearchFinishes | ExpectationKind::TimelineRuns => {
-                measured.clone()
-            }
-            ExpectationKind::Termination if EarlyEnd::from_text(measured).is_limit() => measured.clone(),
-            ExpectationKind::Termination => format!("run did not terminate: {measured}"),
-            ExpectationKind::Violation(property) => {
-                let suffix = if measured.parse::<Property>().is_ok() { " was violated instead" } else { "" };
-                format!("expected a violation of {property}, but {measured}{suffix}")
-            }
-            ExpectationKind::LeaderWithin(time_limit) => match measured.as_str() {
-                "no leader" => format!("no leader was elected within {time_limit}"),
-                elected_at => {
-                    format!("no leader was elected within {time_limit} (first leader at {elected_at})")
-                }
-            },
-            ExpectationKind::CommittedAtLeast(min_commits) => {
-                format!("too few client commands committed: {measured}, expected at least {min_commits}")
-            }
-            ExpectationKind::Condition(Quantifier::Finally, predicate) => {
-                format!("expected `{predicate}` at the end of the run, but {actual_values}")
-            }
-            ExpectationKind::Condition(Quantifier::BeforeRecovery, predicate) => {
-                format!("expected `{predicate}` before the recovery check, but {actual_values}")
-            }
-            ExpectationKind::Condition(Quantifier::Sometimes, predicate) => {
-                format!("expected `{predicate}` at some point, but it was never true")
-            }
-            ExpectationKind::Condition(Quantifier::Never, predicate) => {
-                format!("expected `{predicate}` never to be true, but it was {measured}")
-            }
-            ExpectationKind::Condition(Quantifier::Always, predicate) => {
-                format!("expected `{predicate}` after every step, but it was {measured}")
-            }
-            // Only a deadline has this word.
-            ExpectationKind::Condition(Quantifier::Eventually, predicate) if predicate.contains(" of ") => {
-                format!("expected `{predicate}`, but it was {measured}")
-            }
-            ExpectationKind::Condition(Quantifier::Eventually, predicate) => {
-                format!("expected `{predicate}` to end up true, but it was {measured}")
-            }
-            ExpectationKind::Percentile(..)
-            | ExpectationKind::Measurement(_)
-            | ExpectationKind::RecoverySkipped
-            | ExpectationKind::ProbeOmitted
-            | ExpectationKind::Other(_) => {
-                format!("expected {}, measured {measured}", kind::expectation_title(key))
-            }
-        }
-    }
 }
 
 /// The outcome of a single run.
@@ -239,11 +142,7 @@ impl Verdict {
 
     /// The unmet expectations, excluding the one that reports a liveness stall.
     pub fn unmet_except_stall(&self) -> impl Iterator<Item = &ExpectationResult> {
-        let is_stall = |expectation: &ExpectationResult| {
-            let mut stall_details = self.stalled.iter().flat_map(|stall| &stall.facts);
-            stall_details.any(|detail| detail.text == expectation.measured)
-        };
-        self.unmet().filter(move |expectation| !is_stall(expectation))
+        self.unmet().filter(|result| self.stalled.is_none() || result.kind() != ExpectationKind::Recovery)
     }
 
     /// Returns true if the scenario expects a property violation. If that violation occurs, earlier
@@ -251,6 +150,35 @@ impl Verdict {
     #[must_use]
     pub fn expects_violation(&self) -> bool {
         self.expected.iter().any(|expectation| matches!(expectation.kind(), ExpectationKind::Violation(_)))
+    }
+
+    /// Why the run was ended early, if it was.
+    #[must_use]
+    pub fn early_end(&self) -> Option<EarlyEnd> {
+        self.unmet().find_map(ExpectationResult::early_end)
+    }
+
+    /// The run's stall, unless the scenario expects it.
+    #[must_use]
+    pub fn unexpected_stall(&self) -> Option<&Finding> {
+        let expected_stall = ExpectationKind::Violation(Property::Progress);
+        self.stalled.as_ref().filter(|_| self.expected.iter().all(|result| result.kind() != expected_stall))
+    }
+
+    /// Returns true if a `committed_at_least` was met only during the recovery check.
+    #[must_use]
+    pub fn has_late_commits(&self) -> bool {
+        self.is_met_late(ExpectationKind::CommittedAtLeast)
+    }
+
+    /// Returns true if an `eventually` was met only after the faults had ended.
+    #[must_use]
+    pub fn has_late_condition(&self) -> bool {
+        self.is_met_late(ExpectationKind::Condition(Quantifier::Eventually))
+    }
+
+    fn is_met_late(&self, kind: ExpectationKind) -> bool {
+        self.expected.iter().any(|result| result.kind() == kind && result.remark == Some(Remark::MetLate))
     }
 
     /// All violations: the safety violation first, then the protocol invariant violations.
@@ -270,9 +198,8 @@ impl Verdict {
     }
 
     fn is_violation_expected(&self, property: Property) -> bool {
-        let expects_property = |expectation: &ExpectationResult| {
-            expectation.kind() == ExpectationKind::Violation(property.name())
-        };
+        let expects_property =
+            |expectation: &ExpectationResult| expectation.kind() == ExpectationKind::Violation(property);
         let is_met_violation_expectation = |expectation: &ExpectationResult| {
             expectation.held && matches!(expectation.kind(), ExpectationKind::Violation(_))
         };
@@ -280,14 +207,14 @@ impl Verdict {
             self.early.iter().any(|violation| violation.finding.property == property);
         // Whether a stale read also shows in the clients' history depends on what they wrote meanwhile.
         let is_expected_stale_read = || {
-            let stale_reads = ExpectationKind::Violation(Property::FreshReads.name());
+            let stale_reads = ExpectationKind::Violation(Property::FreshReads);
             property == Property::Linearizability
                 && self.expected.iter().any(|result| result.held && result.kind() == stale_reads)
                 && self
                     .violation
                     .iter()
                     .flat_map(|violation| &violation.facts)
-                    .any(|fact| is_stale_read(&fact.text))
+                    .any(|fact| fact.kind == FactKind::StaleRead)
         };
         // Invariant violations that precede an expected violation come from the same bug.
         self.expected.iter().any(expects_property)
@@ -295,18 +222,3 @@ impl Verdict {
             || is_invariant_violation && self.expected.iter().any(is_met_violation_expectation)
     }
 }
-
-/// The key of the expectation that the cluster recovers after faults end.
-pub const RECOVERY_EXPECTATION_KEY: &str = "settles once faults have ended";
-
-/// The key of the expectation that the linearizability search finishes within its step budget. If
-/// the search does not finish, the run is reported as undecided.
-pub const SEARCH_FINISHES_KEY: &str = "the judge comes to an end";
-
-/// The key of the expectation result for a liveness check that was skipped because an injected
-/// fault prevents recovery. The expectation counts as met, and its measured text gives the reason.
-pub const RECOVERY_SKIPPED_KEY: &str = "settles as far as Raft promises it";
-
-/// The key of the expectation result that reports a part of the liveness check that could not run.
-/// The expectation counts as met, and its measured text says what was left unchecked.
-pub const PROBE_OMITTED_KEY: &str = "probe omitted";

@@ -10,9 +10,9 @@ use crate::causes::steps::causal_chain;
 use whitewater_check::finding::Finding;
 use whitewater_check::observe::Kind;
 use whitewater_check::property::Property;
-use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{Record, RecordKind};
+use whitewater_sim::verdict::ExpectationKind;
 
 /// The label for each kind of event that can cause a step. Failures are grouped by these labels.
 const EVENT_LABELS: [(RecordKind, &str); 12] = [
@@ -69,13 +69,13 @@ const STALL_LABELS: [(Stall, &str); 9] = [
 /// Returns the labels by which an unmet scenario expectation is grouped: `expectation`, followed by
 /// the label of `kind` if that kind has one.
 #[expect(clippy::wildcard_enum_match_arm, reason = "all other kinds share one trail")]
-pub(crate) fn expectation_labels(kind: ExpectationKind<'_>) -> Vec<&'static str> {
+pub(crate) fn expectation_labels(kind: ExpectationKind) -> Vec<&'static str> {
     let [violates_label, leader_within_label, min_commits_label, ..] = EXPECTATION_KIND_LABELS;
     let kind_label = match kind {
         ExpectationKind::Violation(_) => Some(violates_label),
-        ExpectationKind::LeaderWithin(_) => Some(leader_within_label),
-        ExpectationKind::CommittedAtLeast(_) => Some(min_commits_label),
-        ExpectationKind::Condition(quantifier, _) => {
+        ExpectationKind::LeaderWithin => Some(leader_within_label),
+        ExpectationKind::CommittedAtLeast => Some(min_commits_label),
+        ExpectationKind::Condition(quantifier) => {
             EXPECTATION_KIND_LABELS.into_iter().find(|label| *label == quantifier.name())
         }
         _ => None,
@@ -95,7 +95,7 @@ pub fn trail(trace: &[Record], finding: &Finding) -> Vec<&'static str> {
     if finding.property == Progress {
         return STALL_LABELS
             .into_iter()
-            .filter(|(stall, _)| *stall == Stall::from_finding(finding))
+            .filter(|(stall, _)| finding.stall() == Some(*stall))
             .map(|(_, label)| label)
             .collect();
     }
@@ -194,9 +194,7 @@ mod tests {
     #[test]
     fn each_kind_of_liveness_failure_gets_its_own_label() {
         for (stall, label) in STALL_LABELS {
-            let stall_evidence = vec![whitewater_check::finding::Fact::new(At::default(), stall.title())];
-            let violation =
-                Finding { property: Property::Progress, at: At::default(), facts: stall_evidence };
+            let violation = Finding::of_stall(stall, At::default(), String::new());
             assert_eq!((trail(&[], &violation), parse_label(label)), (vec![label], Some(label)));
         }
     }

@@ -14,10 +14,9 @@ use whitewater_scenario::ladder::encode;
 use whitewater_scenario::plan::{LinkPlan, NetworkPlan, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::{RecordedFailure, ShrunkFrom};
-use whitewater_sim::internal::claim_key;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::TraceRetention;
-use whitewater_sim::verdict::Verdict;
+use whitewater_sim::verdict::{ExpectationKey, Verdict};
 
 /// Returns the text of a capsule (saved failing run) for a run of `plan` that ended in `verdict`,
 /// including the run's intermediate digests. `schema` is the path from the capsule file to the JSON
@@ -34,9 +33,10 @@ pub fn capsule(
     if failure_record.is_unmet_expectation() {
         // With its seed fixed, the capsule would also fail for what was expected only of all seeds together.
         let mut plan = Plan { free: false, drawn: Vec::new(), ..plan.clone() };
-        let is_open =
-            |key: String| verdict.expected.iter().any(|result| result.over_seeds && result.what == key);
-        plan.expect.retain(|claim| !is_open(claim_key(claim)));
+        let is_open = |key: ExpectationKey| {
+            verdict.expected.iter().any(|result| result.over_seeds && result.what == key)
+        };
+        plan.expect.retain(|claim| !is_open(ExpectationKey::of(claim)));
         let scenario = batch.scenario;
         let text =
             Scenario::format_plan_with(&plan, Some(&failure_record), scenario.about(), scenario.exemptions());

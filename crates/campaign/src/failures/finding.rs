@@ -9,7 +9,6 @@ use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, NodeId};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
-use whitewater_sim::internal::{unexpected_stall, unmet_fact};
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
 /// Returns the violation, stall or unmet expectation that fails this run. If the run passed because
@@ -29,7 +28,7 @@ pub(crate) fn unmet_expectation(verdict: &Verdict) -> Option<&ExpectationResult>
     verdict
         .unmet()
         .next()
-        .filter(|_| verdict.outcome() == Outcome::Unmet && unexpected_stall(verdict).is_none())
+        .filter(|_| verdict.outcome() == Outcome::Unmet && verdict.unexpected_stall().is_none())
 }
 
 /// Returns the failure in `verdict` that corresponds to the one recorded in a capsule (saved failing
@@ -47,7 +46,7 @@ pub fn matching_finding<'a>(
 
 fn unmet_expectation_as_finding(verdict: &Verdict) -> Option<Finding> {
     let end_of_run = At { time: verdict.time, step: verdict.steps, node: NodeId(0) };
-    let describe_unmet = |unmet_result: &ExpectationResult| Fact::new(end_of_run, unmet_fact(unmet_result));
+    let describe_unmet = |unmet_result: &ExpectationResult| Fact::new(end_of_run, unmet_result.to_fact());
     let descriptions: Vec<Fact> = verdict.unmet_except_stall().map(describe_unmet).collect();
     (!descriptions.is_empty()).then_some(Finding {
         property: Property::Progress,

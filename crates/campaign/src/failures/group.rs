@@ -12,9 +12,7 @@ use crate::why::Explanation;
 use std::collections::BTreeMap;
 use whitewater_check::property::Property;
 use whitewater_scenario::draws::mix;
-use whitewater_sim::internal::read_unmet_fact;
-use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
-use whitewater_sim::verdict::Verdict;
+use whitewater_sim::verdict::{ExpectationKey, ExpectationKind, ExpectationResult, Verdict};
 
 /// The maximum number of failure groups kept per scenario. Beyond this limit, the groups whose keys
 /// sort last are dropped, and their runs count only toward the total number of failures.
@@ -43,6 +41,8 @@ pub struct FailureGroup {
     /// The checker's messages that describe the violation. Reports show them if the run was not saved
     /// to a file.
     pub facts: Vec<String>,
+    /// The unmet expectations among the facts.
+    pub unmet: Vec<ExpectationResult>,
     /// The path of the capsule (saved failing run), if the file could be written.
     pub capsule: Option<String>,
     /// The size of the run before and after shrinking, if it was shrunk.
@@ -83,9 +83,7 @@ impl FailureGroup {
     #[doc(hidden)]
     #[must_use]
     pub fn name(&self) -> &'static str {
-        let first_miss = self.facts.iter().find_map(|fact| read_unmet_fact(fact));
-        let is_expectation =
-            self.is_unmet_expectation() && first_miss.is_some_and(|result| result.kind().is_declared());
+        let is_expectation = self.unmet.first().is_some_and(|result| result.kind().is_declared());
         if is_expectation { "expectation" } else { self.property.name() }
     }
 
@@ -108,6 +106,11 @@ impl FailureGroup {
             seed: verdict.seed,
             step: failure.at.step,
             facts: violation_messages(&failure),
+            unmet: verdict
+                .unmet_except_stall()
+                .filter(|_| unmet_expectation(verdict).is_some())
+                .cloned()
+                .collect(),
             capsule: None,
             shrunk: None,
             story: Explanation::default(),
@@ -120,17 +123,12 @@ impl FailureGroup {
         self.trail.first() == Some(&UNMET_EXPECTATION_LABEL)
     }
 
-    /// Returns true if this group shows that the expectation with this text was not met.
+    /// Returns true if this group shows that the expectation was not met.
     #[must_use]
-    pub fn reports_unmet_expectation(&self, expectation_text: &str) -> bool {
+    pub fn reports_unmet_expectation(&self, key: &ExpectationKey) -> bool {
         match self.is_unmet_expectation() {
-            true => self.facts.iter().any(|message| {
-                read_unmet_fact(message).is_some_and(|result| result.what == expectation_text)
-            }),
-            false => {
-                self.property == Property::Progress
-                    && ExpectationKind::from_key(expectation_text) == ExpectationKind::Recovery
-            }
+            true => self.unmet.iter().any(|result| result.what == *key),
+            false => self.property == Property::Progress && key.kind() == ExpectationKind::Recovery,
         }
     }
 
@@ -217,6 +215,7 @@ mod tests {
             seed,
             step,
             facts: Vec::new(),
+            unmet: Vec::new(),
             capsule: None,
             shrunk: None,
             story: Explanation::default(),

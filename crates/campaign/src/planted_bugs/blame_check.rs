@@ -11,14 +11,14 @@ use crate::planted_bugs::scan::run_campaigns_in_parallel;
 use crate::recording::record;
 use crate::why::{Explanation, Line, explain};
 use std::sync::atomic::AtomicBool;
-use whitewater_check::finding::Finding;
+use whitewater_check::finding::{Finding, Stall};
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_check::types::At;
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::trace::TraceRetention;
-use whitewater_sim::verdict::{ExpectationResult, Outcome, RecoveryOutcome, Verdict};
+use whitewater_sim::verdict::{ExpectationKind, ExpectationResult, Outcome, RecoveryOutcome, Verdict};
 
 /// The result of checking whether one failure explanation blames the right steps.
 #[derive(Clone, Debug)]
@@ -105,10 +105,8 @@ pub fn check_explanations(
 fn check_bug_free_run(runner: &mut dyn Runner, plan: Plan) -> Result<BlameCheck, Unsupported> {
     let settings = Settings { history: true, ..Settings::default() };
     let (mut verdict, recording) = record(runner, plan, &settings)?;
-    let no_evidence = Vec::new();
-    let assumed_stall = Finding { property: Property::Progress, at: At::default(), facts: no_evidence };
-    let unmet_expectation =
-        ExpectationResult { what: String::new(), measured: String::new(), held: false, over_seeds: false };
+    let assumed_stall = Finding::of_stall(Stall::Recovery, At::default(), String::new());
+    let unmet_expectation = ExpectationResult::new(ExpectationKind::Recovery, false, String::new());
     verdict.expected.push(unmet_expectation);
     (verdict.stalled, verdict.settling) = (Some(assumed_stall), RecoveryOutcome::Stalled);
     let explanation = explain(&recording, &verdict);

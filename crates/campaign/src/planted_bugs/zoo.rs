@@ -330,7 +330,7 @@ fn first_failure_across_runs(summary: &Summary) -> Option<String> {
     let misses = Evaluation::new(summary, 0).with_status(ExpectationStatus::Missed);
     let first_miss =
         misses.filter(|miss| !miss.is_unmet_sometimes()).min_by_key(|miss| miss.counts.over_seeds);
-    stall_failure.or(first_miss.map(|miss| miss.key.to_owned()))
+    stall_failure.or(first_miss.map(|miss| miss.key.to_string()))
 }
 
 #[cfg(test)]

@@ -44,13 +44,12 @@ use whitewater_check::statement::Evidence;
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::plan::{CrashMode, EXTERNAL_SYSTEM, Plan};
 use whitewater_sim::contents::RecordContent;
-use whitewater_sim::internal::StandardOption;
-use whitewater_sim::internal::{CapacitySample, ExpectationKind, Periods};
+use whitewater_sim::internal::{CapacitySample, Periods, StandardOption};
 use whitewater_sim::replica::{Limitation, Unsupported};
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::scene::LeaseStatus;
 use whitewater_sim::trace::{NodeLog, Record, TraceRetention};
-use whitewater_sim::verdict::Verdict;
+use whitewater_sim::verdict::{ExpectationKey, ExpectationKind, Verdict};
 
 /// A time point in a recorded run. It is a sequence number, not a timestamp: the recorder observes the
 /// cluster after every node step and every scenario action, and numbers these observations from 0.
@@ -389,14 +388,12 @@ impl Recording {
 
     /// Looks up an unmet expectation by its key, and returns when the expectation's condition became
     /// true or false during the run.
-    pub(crate) fn condition_history(&self, expectation_key: &str) -> Option<&ConditionHistory> {
-        let ExpectationKind::Condition(quantifier, condition_text) =
-            ExpectationKind::from_key(expectation_key)
-        else {
+    pub(crate) fn condition_history(&self, key: &ExpectationKey) -> Option<&ConditionHistory> {
+        let ExpectationKind::Condition(quantifier) = key.kind() else {
             return None;
         };
         self.condition_histories.iter().find(|history| {
-            history.quantifier == quantifier && history.condition.to_string() == condition_text
+            history.quantifier == quantifier && history.condition.to_string() == key.argument()
         })
     }
 

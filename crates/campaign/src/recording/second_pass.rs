@@ -12,8 +12,7 @@ use whitewater_check::types::{Command, Entry, Index};
 use whitewater_scenario::plan::{Claim, Plan, Quantifier};
 use whitewater_scenario::predicate::Condition;
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::internal::{claim_key, unexpected_stall};
-use whitewater_sim::verdict::Verdict;
+use whitewater_sim::verdict::{ExpectationKey, Verdict};
 
 /// Returns the level of detail needed to explain this run. The result includes any log output and
 /// record contents that `recorded_detail` already selects.
@@ -25,7 +24,7 @@ pub(super) fn detail_to_explain_run(
 ) -> OptionalDetail {
     let has_failure = verdict.failures().next().is_some();
     // A stall that the scenario expects is not what fails the run.
-    let explains_expectations = verdict.violations().next().is_none() && unexpected_stall(verdict).is_none();
+    let explains_expectations = verdict.violations().next().is_none() && verdict.unexpected_stall().is_none();
     OptionalDetail {
         include_node_log: recorded_detail.include_node_log
             || has_failure && (may_have_lost_metadata(recording) || !recording.kit_choices.is_empty()),
@@ -38,8 +37,10 @@ pub(super) fn detail_to_explain_run(
 /// Returns the conditions of the expectations that the run failed. An unmet `sometimes` expectation
 /// is left out: its condition was never true, so there is no change to record. A deadline is explained by its period.
 pub(super) fn unmet_conditions(plan: &Plan, verdict: &Verdict) -> Vec<(Quantifier, Condition)> {
-    let unmet_claims =
-        plan.expect.iter().filter(|claim| verdict.unmet().any(|result| result.what == claim_key(claim)));
+    let unmet_claims = plan
+        .expect
+        .iter()
+        .filter(|claim| verdict.unmet().any(|result| result.what == ExpectationKey::of(claim)));
     let condition_of = |claim| {
         let Claim::Condition(quantifier, condition) = claim else { return None };
         (quantifier != Quantifier::Sometimes && condition.deadline().is_none())

@@ -9,13 +9,11 @@ use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::{Plan, Quantifier};
-use whitewater_sim::internal::{
-    ExpectationKind, HasExpectationKind, RunDetails, TraceWindow, unexpected_stall,
-};
+use whitewater_sim::internal::TraceWindow;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::trace::RecordKind;
-use whitewater_sim::verdict::Verdict;
+use whitewater_sim::verdict::{ExpectationKind, Verdict};
 
 /// A run with this many events or more gets a window. A whole recording of that size takes about 200 MB.
 pub const MAX_EVENTS_RECORDED_WHOLE: u64 = 1_000_000;
@@ -40,7 +38,7 @@ pub struct Omitted {
     pub elections: usize,
 }
 
-/// Records a window of the run that gave `verdict` and `details`, and adds its history to the verdict.
+/// Records a window of the run that gave `verdict`, and adds its history to the verdict.
 ///
 /// # Errors
 ///
@@ -50,7 +48,6 @@ pub fn record_window(
     plan: &Plan,
     settings: &Settings,
     verdict: &mut Verdict,
-    details: &RunDetails,
     window: TraceWindow,
 ) -> Result<Recording, Unsupported> {
     // The details cost little in a window, and finding out whether they are needed would cost another run.
@@ -71,8 +68,9 @@ pub fn record_window(
     };
     verdict.history = verdict.history.take().or(partial_verdict.history);
     let times = recording.moments().first().map_or(0, |moment| moment.time)..partial_verdict.time + 1;
-    let mut periods = details.periods.clone();
-    let elections = details.outline.iter().filter(|record| record.what == RecordKind::Became(Role::Leader));
+    let mut periods = verdict.details.periods.clone();
+    let elections =
+        verdict.details.outline.iter().filter(|record| record.what == RecordKind::Became(Role::Leader));
     recording.omitted = Some(Omitted {
         faults: periods.faults.iter().filter(|fault| !times.contains(&fault.start)).count(),
         elections: elections.filter(|record| !times.contains(&record.time)).count(),
@@ -85,7 +83,7 @@ pub fn record_window(
 }
 
 /// Chooses the window for the failure that an explanation starts with.
-pub(crate) fn window_around_failure(plan: &Plan, verdict: &Verdict, details: &RunDetails) -> TraceWindow {
+pub(crate) fn window_around_failure(plan: &Plan, verdict: &Verdict) -> TraceWindow {
     if let Some(violation) = verdict.violations().next() {
         let at = violation.at;
         return TraceWindow {
@@ -95,19 +93,20 @@ pub(crate) fn window_around_failure(plan: &Plan, verdict: &Verdict, details: &Ru
         };
     }
     let margin = plan.timing.election_timeout_max.saturating_mul(TIMEOUTS_AROUND_MISS);
-    let unmet_expectation = verdict.unmet().next().filter(|_| unexpected_stall(verdict).is_none());
+    let unmet_expectation = verdict.unmet().next().filter(|_| verdict.unexpected_stall().is_none());
     let missed_period = unmet_expectation.and_then(|result| {
         let kind = result.kind();
-        if let ExpectationKind::Condition(Quantifier::Never | Quantifier::Always, _) = kind {
-            details.first_miss.map(|time| time..time)
-        } else if let ExpectationKind::LeaderWithin(_) = kind {
+        if let ExpectationKind::Condition(Quantifier::Never | Quantifier::Always) = kind {
+            verdict.details.first_miss.map(|time| time..time)
+        } else if let ExpectationKind::LeaderWithin = kind {
             Some(0..Nanos::MAX)
         } else {
-            details
+            verdict
+                .details
                 .periods
                 .actions
                 .missed_deadline(&result.what)
-                .or_else(|| details.periods.longest.get(&measure_behind(kind)?).cloned())
+                .or_else(|| verdict.details.periods.longest.get(&measure_behind(kind)?).cloned())
         }
     });
     match missed_period {
@@ -139,9 +138,9 @@ fn window_before(step: u32) -> TraceWindow {
 }
 
 /// The measure whose longest sample shows why an expectation was missed.
-pub(crate) fn measure_behind(kind: ExpectationKind<'_>) -> Option<Measure> {
+pub(crate) fn measure_behind(kind: ExpectationKind) -> Option<Measure> {
     const OUTAGES: Measure = Measure::Unavailability;
-    if let ExpectationKind::Percentile(measure, _) = kind {
+    if let ExpectationKind::Percentile(measure) = kind {
         return Some(match measure {
             Measure::Throughput | Measure::Downtime | Measure::LongestOutage => OUTAGES,
             Measure::UnansweredRequests => Measure::CommitLatency,
@@ -160,7 +159,7 @@ pub(crate) fn measure_behind(kind: ExpectationKind<'_>) -> Option<Measure> {
             | Measure::LinkQueue => measure,
         });
     }
-    matches!(kind, ExpectationKind::CommittedAtLeast(_)).then_some(OUTAGES)
+    matches!(kind, ExpectationKind::CommittedAtLeast).then_some(OUTAGES)
 }
 
 /// The step of the failure that a run is grouped by.

@@ -13,9 +13,8 @@ use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::internal::UncaughtErrors;
-use whitewater_sim::internal::is_unmet_cause;
 use whitewater_sim::run::Runner;
-use whitewater_sim::verdict::{Outcome, Verdict};
+use whitewater_sim::verdict::{Outcome, RunDetails, Verdict, is_unmet_cause};
 
 /// The maximum number of distinct failure causes kept that match no known failure. A limit is needed
 /// because a panic message, and so the cause, can differ in every run.
@@ -118,7 +117,7 @@ pub struct CauseCounts {
     /// The number of a cluster's runs with each known failure, by the name of their scenario.
     #[doc(hidden)]
     pub by_scenario: BTreeMap<(String, Cause), u64>,
-    /// What the actions did, by the text of their scenario. Variants share its name, and `Summary` is frozen.
+    /// What the actions did, by the text of their scenario. Variants share its name.
     pub(crate) effects: BTreeMap<String, ActionEffects>,
 }
 
@@ -206,31 +205,33 @@ impl CauseLog {
         self.lock().clone()
     }
 
-    pub(crate) fn add_uncaught_errors(
-        &self,
-        scenario: &Scenario,
-        seed: u64,
-        UncaughtErrors { count, first }: UncaughtErrors,
-    ) {
-        UncaughtErrorCounts { count, runs: 1, seed, scenario: scenario.name().to_owned(), first }
-            .add_to(&mut self.lock().uncaught_errors);
-    }
-
-    /// Counts the failure causes and the departures of a run. If the run skipped a liveness check, also counts the reason.
-    pub(crate) fn add(
-        &self,
-        scenario: &Scenario,
-        verdict: &Verdict,
-        causes: Vec<Cause>,
-        departures: Departures,
-    ) {
+    /// Counts a run.
+    pub(crate) fn add(&self, scenario: &Scenario, verdict: &Verdict) {
+        let RunDetails { causes, departures, uncaught_errors, exercised_checks, .. } = &verdict.details;
+        let effects = ActionEffects {
+            late_commit_runs: verdict.has_late_commits().into(),
+            late_condition_runs: verdict.has_late_condition().into(),
+            ..ActionEffects::of_run(&verdict.details.periods.actions)
+        };
+        let mut counts = self.lock();
+        counts.add_exercised_checks(*exercised_checks);
+        counts.add_effects(scenario.text(), &effects);
+        if let Some(UncaughtErrors { count, first }) = uncaught_errors.clone() {
+            UncaughtErrorCounts {
+                count,
+                runs: 1,
+                seed: verdict.seed,
+                scenario: scenario.name().to_owned(),
+                first,
+            }
+            .add_to(&mut counts.uncaught_errors);
+        }
         let liveness_skip_reason = verdict.omitted_probe();
-        // Most runs have nothing to record, and need not take the lock that all threads share.
-        if causes.is_empty() && liveness_skip_reason.is_none() && departures == Departures::default() {
+        // Most runs have nothing more to record, and need not copy their scenario's name.
+        if causes.is_empty() && liveness_skip_reason.is_none() && *departures == Departures::default() {
             return;
         }
         let occurrence = CauseOccurrences::new(1, Some((verdict.seed, scenario.name().to_owned())));
-        let mut counts = self.lock();
         if let Some(reason) = liveness_skip_reason {
             counts.omitted_probes.entry(reason.to_owned()).or_default().merge(&occurrence);
         }
@@ -239,7 +240,7 @@ impl CauseLog {
             counts.departures.entry(departure.name().to_owned()).or_default().merge(&occurrence);
         }
         if scenario.exemptions().accepts_all_causes() {
-            counts.map_legacy_stall_causes(scenario, &causes);
+            counts.map_legacy_stall_causes(scenario, causes);
         }
         for cause in causes.iter().filter(|cause| scenario.exemptions().is_known(cause)) {
             *counts.by_scenario.entry((scenario.name().to_owned(), cause.clone())).or_default() += 1;
@@ -248,19 +249,10 @@ impl CauseLog {
         counts.known_runs += u64::from(!causes.is_empty() && verdict.outcome() == Outcome::Held);
         for cause in causes {
             let counts_by_cause =
-                if scenario.exemptions().is_known(&cause) { &mut counts.known } else { &mut counts.new };
-            counts_by_cause.entry(cause).or_default().merge(&occurrence);
+                if scenario.exemptions().is_known(cause) { &mut counts.known } else { &mut counts.new };
+            counts_by_cause.entry(cause.clone()).or_default().merge(&occurrence);
         }
         counts.evict_excess_causes();
-    }
-
-    pub(crate) fn add_effects(&self, scenario: &Scenario, effects: &ActionEffects) {
-        self.lock().add_effects(scenario.text(), effects);
-    }
-
-    /// Adds the optional checks that a run exercised.
-    pub(crate) fn add_exercised_checks(&self, exercised_checks: Option<ExercisedChecks>) {
-        self.lock().add_exercised_checks(exercised_checks);
     }
 
     fn lock(&self) -> MutexGuard<'_, CauseCounts> {

@@ -16,14 +16,14 @@ use std::collections::BTreeMap;
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 use whitewater_check::types::Nanos;
-use whitewater_sim::internal::{EarlyEnd, RunDetails, memory};
+use whitewater_sim::internal::memory;
 use whitewater_sim::run::{RunMonitor, Settings};
 use whitewater_sim::trace::TraceRetention;
-use whitewater_sim::verdict::{Outcome, Verdict};
+use whitewater_sim::verdict::{EarlyEnd, Outcome, Verdict};
 
 /// The maximum number of finished runs that can wait in the channel to the thread that aggregates them.
 const MAX_PENDING_RESULTS: usize = 256;
@@ -88,7 +88,7 @@ pub fn run_with_causes(
     abort: &AtomicBool,
     on_event: &mut dyn FnMut(RunEvent<'_>),
 ) -> (Vec<Summary>, CauseCounts) {
-    run_batches(batches, options, abort, on_event, RunOrder::ByBatch, &mut |_, _| {}, None)
+    run_batches(batches, options, abort, on_event, RunOrder::ByBatch, &mut |_, _| {}, false)
 }
 
 /// The order in which seeds run, and are counted.
@@ -106,7 +106,7 @@ pub(crate) fn run_batches(
     on_event: &mut dyn FnMut(RunEvent<'_>),
     order: RunOrder<'_>,
     on_wait: &mut dyn FnMut(Nanos, Nanos),
-    outline: Option<&OnceLock<RunDetails>>,
+    keeps_outlines: bool,
 ) -> (Vec<Summary>, CauseCounts) {
     let cause_log = CauseLog::default();
     let seed_queue = Mutex::new(SeedQueue::new(batches.iter().map(|batch| batch.seeds), Shard::WHOLE));
@@ -121,7 +121,7 @@ pub(crate) fn run_batches(
                 (&next_seed, result_sender.clone(), Arc::clone(monitor));
             scope.spawn(move || {
                 let mut worker = Worker::new(options.settings, monitor, abort);
-                worker.outline = outline;
+                worker.keeps_outlines = keeps_outlines;
                 run_worker(worker, batches, next_seed, options, &result_sender)
             })
         };
@@ -276,7 +276,7 @@ fn explain_failures(batch: &Batch<'_>, options: &RunOptions, summary: &mut Summa
     let mut determinism_failures = Vec::new();
     for failed_run in [&mut summary.violation, &mut summary.missed].into_iter().flatten() {
         // An explanation would look for the cause in the system, which has done nothing wrong.
-        let has_reached_limit = EarlyEnd::of_run(failed_run).is_some_and(EarlyEnd::is_limit);
+        let has_reached_limit = failed_run.early_end().is_some_and(EarlyEnd::is_limit);
         if has_reached_limit && failed_run.failures().next().is_none() {
             continue;
         }

@@ -10,9 +10,8 @@ use crate::runner::finished::FinishedRun;
 use crate::seed::{PreparedSeed, SeedRequest};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
-use whitewater_sim::internal::RunDetails;
 use whitewater_sim::run::{RunMonitor, Runner, Settings};
 
 /// One thread of a campaign.
@@ -24,13 +23,13 @@ pub(crate) struct Worker<'a> {
     is_stopped: &'a AtomicBool,
     /// One cached runner per system, so that a run reuses the allocations of the previous one.
     runners_by_system: BTreeMap<String, Box<dyn Runner>>,
-    /// Receives the outline of the first run that ends.
-    pub(crate) outline: Option<&'a OnceLock<RunDetails>>,
+    /// Whether the runs keep their faults, elections and commits.
+    pub(crate) keeps_outlines: bool,
 }
 
 impl<'a> Worker<'a> {
     pub(crate) fn new(settings: Settings, monitor: Arc<RunMonitor>, is_stopped: &'a AtomicBool) -> Self {
-        Self { settings, monitor, is_stopped, runners_by_system: BTreeMap::new(), outline: None }
+        Self { settings, monitor, is_stopped, runners_by_system: BTreeMap::new(), keeps_outlines: false }
     }
 
     /// Takes the next run with `take_next_run`. Returns `None` if none is left or the campaign was stopped.
@@ -52,15 +51,11 @@ impl<'a> Worker<'a> {
         let runner =
             self.runners_by_system.entry(prepared_seed.plan.system.name.clone()).or_insert_with(make_runner);
         let settings = Settings { ladder: check_determinism, ..self.settings };
-        let request = SeedRequest { settings, outline: self.outline.is_some(), ..SeedRequest::default() };
-        let (verdict, details) = match prepared_seed.run(runner.as_mut(), request) {
-            Ok(run) => run.into_details(),
+        let request = SeedRequest { settings, outline: self.keeps_outlines, ..SeedRequest::default() };
+        let mut run = match prepared_seed.run(runner.as_mut(), request) {
+            Ok(run) => FinishedRun::new(job_index, run.into_verdict()),
             Err(reason) => return FinishedRun::rejected(job_index, seed, reason),
         };
-        let mut run = FinishedRun::new(job_index, verdict, &details);
-        if let Some(outline) = self.outline {
-            _ = outline.set(details);
-        }
         if check_determinism && let Ok((verdict, difference)) = &mut run.result {
             // The new runner replaces the old one, because the buffers of both would double the memory of a long run.
             *runner = make_runner();

@@ -205,7 +205,8 @@ impl TargetFailure {
                 let budget_used = budget_used_by_run(plan, Some(&verdict));
                 // Compare panic causes too: all panics violate the same property, but panics with
                 // different messages may be different bugs.
-                let is_same_cause = self.cause.as_ref().is_none_or(|cause| runner.causes().contains(cause));
+                let is_same_cause =
+                    self.cause.as_ref().is_none_or(|cause| verdict.details.causes.contains(cause));
                 CandidateResult {
                     failure_point: self.find_reproduction(&verdict, plan.run_for).filter(|_| is_same_cause),
                     budget_used,

@@ -137,11 +137,12 @@ pub fn shrink_with(
     // With other timings or options, a cluster can fall behind for quite another reason.
     let keeps_cause =
         is_panic || failing_case.property == Property::Progress && failing_case.plan.capacity.is_some();
-    let cause = runner_pool
-        .runner()
-        .causes()
-        .into_iter()
-        .find(|cause| keeps_cause && cause.property() == failing_case.property);
+    let cause = verdict
+        .details
+        .causes
+        .iter()
+        .find(|cause| keeps_cause && cause.property() == failing_case.property)
+        .cloned();
     let violation = verdict.failure_of(failing_case.property)?;
     let target_failure = TargetFailure {
         property: failing_case.property,

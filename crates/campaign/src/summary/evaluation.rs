@@ -8,8 +8,8 @@ use crate::summary::{ExpectationCounts, ScenarioStatus, Summary};
 use whitewater_scenario::measure::MeasureBound;
 use whitewater_scenario::plan::Claim;
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::internal::{bound_key, check_measure_bound, claim_key, has_value_beyond};
-use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
+use whitewater_sim::internal::{check_measure_bound, has_value_beyond};
+use whitewater_sim::verdict::{ExpectationKey, ExpectationResult, Outcome, Verdict};
 
 /// Judges a run as the only one of its scenario. Afterwards, its outcome is that of the scenario, and its results are in
 /// the scenario's order.
@@ -23,7 +23,10 @@ pub(crate) fn judge_alone(scenario: &Scenario, verdict: &mut Verdict) {
         let is_conclusive =
             |claim: &Claim| matches!(claim, Claim::Bound(bound) if has_value_beyond(*bound, measurements));
         let keys = Vec::from_iter(
-            claims.iter().filter(|claim| claim.spans_seeds() && !is_conclusive(claim)).map(claim_key),
+            claims
+                .iter()
+                .filter(|claim| claim.spans_seeds() && !is_conclusive(claim))
+                .map(ExpectationKey::of),
         );
         verdict.expected.iter_mut().for_each(|result| result.over_seeds |= keys.contains(&result.what));
     }
@@ -40,8 +43,7 @@ pub(crate) fn judge_alone(scenario: &Scenario, verdict: &mut Verdict) {
     let misses = summary.evaluate(scenario).with_status(ExpectationStatus::Missed);
     let overall_misses = misses.filter(|miss| miss.is_unmet_sometimes() || miss.result.is_some());
     let missed = Vec::from_iter(overall_misses.map(|miss| miss.key));
-    for result in
-        verdict.expected.iter_mut().filter(|result| !result.held && missed.contains(&result.what.as_str()))
+    for result in verdict.expected.iter_mut().filter(|result| !result.held && missed.contains(&&result.what))
     {
         result.over_seeds = false;
     }
@@ -67,7 +69,7 @@ pub struct EvaluatedExpectation<'a> {
     /// Its position in the scenario.
     pub position: usize,
     /// The key of its results.
-    pub key: &'a str,
+    pub key: &'a ExpectationKey,
     /// The results of the single runs.
     pub counts: &'a ExpectationCounts,
     /// What they amount to.
@@ -122,7 +124,7 @@ impl<'a> Evaluation<'a> {
     pub(crate) fn expectations(self) -> impl Iterator<Item = EvaluatedExpectation<'a>> {
         let bounds = &self.summary.bounds;
         self.summary.expectations.iter().map(move |((position, key), counts)| {
-            let bound = bounds.get(position).copied().filter(|bound| bound_key(*bound) == *key);
+            let bound = bounds.get(position).copied().filter(|bound| ExpectationKey::from(*bound) == *key);
             let measurements = &self.summary.measures;
             let result = bound
                 .filter(|_| self.summary.is_complete())
@@ -169,7 +171,7 @@ impl<'a> Evaluation<'a> {
         self.expectations().filter(move |expectation| expectation.status == status)
     }
 
-    fn unmet_sometimes(self, status: ExpectationStatus) -> impl Iterator<Item = &'a str> {
+    fn unmet_sometimes(self, status: ExpectationStatus) -> impl Iterator<Item = &'a ExpectationKey> {
         self.with_status(status)
             .filter(EvaluatedExpectation::is_unmet_sometimes)
             .map(|expectation| expectation.key)
@@ -177,13 +179,13 @@ impl<'a> Evaluation<'a> {
 
     /// The conditions that the scenario expects to hold in at least one run (`sometimes`), but that
     /// held in none, and that therefore fail the scenario.
-    pub fn never_met(self) -> impl Iterator<Item = &'a str> {
+    pub fn never_met(self) -> impl Iterator<Item = &'a ExpectationKey> {
         self.unmet_sometimes(ExpectationStatus::Missed)
     }
 
     /// The unmet `sometimes` expectations that are not evaluated, because the campaign is incomplete
     /// or has only one run.
-    pub fn unevaluated(self) -> impl Iterator<Item = &'a str> {
+    pub fn unevaluated(self) -> impl Iterator<Item = &'a ExpectationKey> {
         self.unmet_sometimes(ExpectationStatus::NotEvaluated)
     }
 
@@ -199,7 +201,7 @@ impl<'a> Evaluation<'a> {
     /// over all runs.
     pub(crate) fn overall_misses(
         self,
-    ) -> impl Iterator<Item = (String, Option<(MeasureBound, ExpectationResult)>)> {
+    ) -> impl Iterator<Item = (ExpectationKey, Option<(MeasureBound, ExpectationResult)>)> {
         let bounds =
             self.with_status(ExpectationStatus::Missed).filter_map(|miss| miss.bound.zip(miss.result));
         let misses = self.never_met().map(|key| (key.to_owned(), None));

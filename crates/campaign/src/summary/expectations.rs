@@ -6,12 +6,7 @@
 use crate::summary::{ExpectationCounts, Summary};
 use whitewater_scenario::plan::Claim;
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::internal::{ExpectationKind, claim_key};
-use whitewater_sim::verdict::{ExpectationResult, Verdict};
-
-fn is_declared(key: &str) -> bool {
-    ExpectationKind::from_key(key).is_declared()
-}
+use whitewater_sim::verdict::{ExpectationKey, ExpectationResult, Verdict};
 
 impl ExpectationCounts {
     fn none(over_seeds: bool) -> Self {
@@ -34,7 +29,8 @@ impl Summary {
     pub(super) fn declare<'a>(&mut self, claims: impl IntoIterator<Item = &'a Claim>, has_free_seed: bool) {
         for (position, claim) in claims.into_iter().enumerate() {
             let over_seeds = has_free_seed && claim.spans_seeds();
-            self.expectations.insert((position, claim_key(claim)), ExpectationCounts::none(over_seeds));
+            self.expectations
+                .insert((position, ExpectationKey::of(claim)), ExpectationCounts::none(over_seeds));
             if over_seeds && let Claim::Bound(bound) = claim {
                 self.bounds.insert(position, *bound);
             }
@@ -49,21 +45,20 @@ impl Summary {
         }
         let (plan, saved) = (scenario.plan(seed), std::mem::take(&mut self.expectations));
         // `test` and the run of a capsule leave out expectations that the saved text has.
-        let is_saved =
-            |claim: &&Claim| saved.is_empty() || saved.keys().any(|(_, key)| *key == claim_key(claim));
+        let is_saved = |claim: &&Claim| {
+            saved.is_empty() || saved.keys().any(|(_, key)| *key == ExpectationKey::of(claim))
+        };
         if self.totals.runs == 0 || !saved.is_empty() {
             self.bounds.clear();
             self.declare(plan.expect.iter().filter(is_saved), plan.free);
         }
-        self.add_counts(
-            saved.iter().map(|((position, key), counts)| (*position, key.as_str(), counts.clone())),
-        );
+        self.add_counts(saved.iter().map(|((position, key), counts)| (*position, key, counts.clone())));
     }
 
     pub(super) fn count_results(&mut self, verdict: &Verdict) {
         // A stall has one result for each of its facts.
         let is_counted = |(position, result): &(usize, &ExpectationResult)| {
-            is_declared(&result.what)
+            result.what.kind().is_declared()
                 || verdict.expected[..*position].iter().all(|earlier| earlier.what != result.what)
         };
         self.add_counts(verdict.expected.iter().enumerate().filter(is_counted).map(|(position, result)| {
@@ -72,12 +67,15 @@ impl Summary {
                 true => ExpectationCounts { met: 1, first_met: Some(verdict.seed), ..none },
                 false => ExpectationCounts { unmet: 1, first_unmet: Some(verdict.seed), ..none },
             };
-            (position, result.what.as_str(), counts)
+            (position, &result.what, counts)
         }));
     }
 
     /// Adds the counts of one run or one summary, each with its position there and its key.
-    pub(super) fn add_counts<'a>(&mut self, list: impl Iterator<Item = (usize, &'a str, ExpectationCounts)>) {
+    pub(super) fn add_counts<'a>(
+        &mut self,
+        list: impl Iterator<Item = (usize, &'a ExpectationKey, ExpectationCounts)>,
+    ) {
         let mut earlier_keys = Vec::new();
         for (position, key, counts) in list {
             // A scenario may have equal expectations, and bounds that differ only beyond the digits of their keys.
@@ -87,7 +85,7 @@ impl Summary {
             if let Some((_, existing)) = entries.take(repeats + 1).last() {
                 existing.merge(&counts);
             } else {
-                self.expectations.insert((position, key.to_owned()), counts);
+                self.expectations.insert((position, key.clone()), counts);
                 self.put_own_checks_last();
             }
         }
@@ -95,10 +93,10 @@ impl Summary {
 
     /// Gives the simulator's own checks the position after the scenario's expectations, whichever run had them first.
     fn put_own_checks_last(&mut self) {
-        let declared = self.expectations.keys().filter(|(_, key)| is_declared(key));
+        let declared = self.expectations.keys().filter(|(_, key)| key.kind().is_declared());
         let end = declared.map(|(position, _)| position + 1).max().unwrap_or(0);
-        let place = |((position, key), counts): ((usize, String), ExpectationCounts)| {
-            ((if is_declared(&key) { position } else { end }, key), counts)
+        let place = |((position, key), counts): ((usize, ExpectationKey), ExpectationCounts)| {
+            ((if key.kind().is_declared() { position } else { end }, key), counts)
         };
         self.expectations = std::mem::take(&mut self.expectations).into_iter().map(place).collect();
     }
@@ -106,7 +104,8 @@ impl Summary {
     /// Puts the results of a run into the scenario's order.
     pub(super) fn sort_results(&self, verdict: &mut Verdict) {
         verdict.expected.sort_by_cached_key(|result| {
-            let entry = self.expectations.keys().find(|(_, key)| *key == result.what && is_declared(key));
+            let entry =
+                self.expectations.keys().find(|(_, key)| *key == result.what && key.kind().is_declared());
             entry.map_or(usize::MAX, |(position, _)| *position)
         });
     }

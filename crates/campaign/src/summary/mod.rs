@@ -21,8 +21,8 @@ use whitewater_scenario::draws::mix;
 use whitewater_scenario::measure::{MeasureBound, Measurements};
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::admin_requests::AdminCounts;
-use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, check_measure_bound};
-use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
+use whitewater_sim::internal::check_measure_bound;
+use whitewater_sim::verdict::{ExpectationKey, ExpectationKind, ExpectationResult, Outcome, Verdict};
 
 /// The result of a scenario over all its runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,8 +91,7 @@ pub struct Summary {
     pub nodes: (u8, u8),
     /// Sums over all runs.
     pub totals: Totals,
-    /// The counts of admin requests, such as membership changes, in all runs. [`Summary::add`] does not
-    /// update these counts, because a verdict does not contain them; the caller must.
+    /// The counts of admin requests, such as membership changes, in all runs.
     pub orders: AdminCounts,
     /// Histograms of the number of steps and of commits per run.
     pub per_run: PerRunHistograms,
@@ -100,7 +99,7 @@ pub struct Summary {
     /// hash of each run's seed and digest.
     pub digest: u64,
     /// How often each expectation was met, keyed by the expectation's position in the scenario and its text.
-    pub expectations: BTreeMap<(usize, String), ExpectationCounts>,
+    pub expectations: BTreeMap<(usize, ExpectationKey), ExpectationCounts>,
     /// All measured values of all runs.
     pub measures: Measurements,
     /// The quantile bounds that apply to the measurements of all runs together, keyed by the position of
@@ -120,7 +119,7 @@ pub struct Summary {
     /// The result of the lowest seed that stalled or, if none did, that missed an expectation without a violation.
     pub missed: Option<Box<Verdict>>,
     /// For each expectation, keyed by its text, the runs that missed the expectation but had no violation.
-    pub missed_by: BTreeMap<String, RunCount>,
+    pub missed_by: BTreeMap<ExpectationKey, RunCount>,
     /// The explanations of the reported failures, by seed.
     pub stories: BTreeMap<u64, Explanation>,
     /// The number of seeds that were nondeterministic: two runs with the same seed differed.
@@ -197,6 +196,7 @@ impl Summary {
         self.nodes = (self.nodes.0.min(verdict.nodes), self.nodes.1.max(verdict.nodes));
         self.intersect_unobserved_properties(&verdict.not_observed);
         self.totals.merge(&Totals::from_verdict(&verdict));
+        self.orders.merge(&verdict.details.admin_counts);
         self.per_run.add(&verdict);
         // Combine the runs' digests by addition, so that the result does not depend on the order in
         // which runs finish.
@@ -248,10 +248,7 @@ impl Summary {
         self.per_run.merge(&other.per_run);
         self.digest = self.digest.wrapping_add(other.digest);
         self.add_counts(
-            other
-                .expectations
-                .iter()
-                .map(|((position, key), counts)| (*position, key.as_str(), counts.clone())),
+            other.expectations.iter().map(|((position, key), counts)| (*position, key, counts.clone())),
         );
         self.measures.merge(&other.measures);
         other.found.iter().for_each(|(property, count)| count.merge_into(&mut self.found, *property));
@@ -302,18 +299,17 @@ impl Summary {
     /// cluster has recovered.
     #[must_use]
     pub fn omitted_probes(&self) -> u64 {
-        let skipped_liveness_checks = self.expectations.iter().filter(|((_, expectation_text), _)| {
-            ExpectationKind::from_key(expectation_text) == ExpectationKind::ProbeOmitted
-        });
+        let skipped_liveness_checks = self
+            .expectations
+            .iter()
+            .filter(|((_, expectation_text), _)| expectation_text.kind() == ExpectationKind::ProbeOmitted);
         skipped_liveness_checks.map(|(_, counts)| counts.met).sum()
     }
 
     /// The number of runs that did not meet the expectation of this kind.
-    pub(crate) fn runs_failing_expectation(&self, kind: ExpectationKind<'_>) -> u64 {
-        let matching_expectation = self
-            .missed_by
-            .iter()
-            .find(|(expectation_text, _)| ExpectationKind::from_key(expectation_text) == kind);
+    pub(crate) fn runs_failing_expectation(&self, kind: ExpectationKind) -> u64 {
+        let matching_expectation =
+            self.missed_by.iter().find(|(expectation_text, _)| expectation_text.kind() == kind);
         matching_expectation.map_or(0, |(_, count)| count.runs)
     }
 
@@ -325,7 +321,7 @@ impl Summary {
 
     /// The `sometimes` expectations that no run met. They are evaluated only when all runs are done,
     /// and never for a single seed.
-    pub fn never_met(&self) -> impl Iterator<Item = &str> {
+    pub fn never_met(&self) -> impl Iterator<Item = &ExpectationKey> {
         Evaluation::new(self, 0).never_met()
     }
 
@@ -351,7 +347,7 @@ impl Summary {
         let is_counted = |property: Property| {
             !skips_invariants
                 || property.class() != PropertyClass::Early
-                || expected().any(|kind| kind == ExpectationKind::Violation(property.name()))
+                || expected().any(|kind| kind == ExpectationKind::Violation(property))
         };
         for failure in verdict.violations().filter(|failure| is_counted(failure.property)) {
             RunCount { runs: 1, seed: verdict.seed }.merge_into(&mut self.found, failure.property);
@@ -407,9 +403,7 @@ fn keep_most_severe(most_severe_verdict: &mut Option<Box<Verdict>>, verdict: &Ve
     let severity_rank = |verdict: &Verdict| {
         let property = verdict.violation.as_ref().map(|failure| failure.property);
         let has_stalled = verdict.outcome() == Outcome::Unmet
-            && verdict
-                .unmet()
-                .any(|result| ExpectationKind::from_key(&result.what) == ExpectationKind::Recovery);
+            && verdict.unmet().any(|result| result.what.kind() == ExpectationKind::Recovery);
         (property.is_none(), property == Some(Property::Panicked), !has_stalled, verdict.seed)
     };
     if most_severe_verdict

@@ -13,7 +13,6 @@ use whitewater_check::property::Property;
 use whitewater_check::statement::{Effect, Evidence, Statement};
 use whitewater_check::types::{Command, Entry, Index, NodeId, Term};
 use whitewater_scenario::text::nodes_in_mask;
-use whitewater_sim::internal::unexpected_stall;
 use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::{Outcome, RecoveryOutcome};
@@ -35,7 +34,7 @@ impl Explainer<'_> {
             // The scenario or the user has accepted the stall, so it is not what fails the run.
             None if verdict.settling == RecoveryOutcome::Stalled
                 && verdict.outcome() == Outcome::Unmet
-                && unexpected_stall(verdict).is_none() =>
+                && verdict.unexpected_stall().is_none() =>
             {
                 self.explain_unmet_expectations();
             }
@@ -97,11 +96,8 @@ impl Explainer<'_> {
             self.show_stacks();
             if verdict.outcome() != Outcome::Held && !self.has_blamed_step() {
                 self.show_departures();
-                if let Some(stall) = unexpected_stall(verdict)
-                    && matches!(
-                        Stall::from_finding(stall),
-                        Stall::Recovery | Stall::CatchUp | Stall::Capacity
-                    )
+                if let Some(stall) = verdict.unexpected_stall()
+                    && matches!(stall.stall(), Some(Stall::Recovery | Stall::CatchUp | Stall::Capacity))
                     && let Some((node, text)) = advise_longer_deadline(self.recording, stall.at)
                 {
                     self.add_step_line(

@@ -11,7 +11,9 @@ use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::trace::{Record, RecordKind, TraceRetention};
-use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, StepDigest, Verdict};
+use whitewater_sim::verdict::{
+    ExpectationKey, ExpectationResult, RecoveryOutcome, RunDetails, StepDigest, Verdict,
+};
 
 /// A minimal scenario for the mock runner.
 pub(crate) const MOCK_SCENARIO_JSON: &str = r#"{ "version": 1, "name": "made-up", "about": "For tests.", "nodes": 3, "run_for": "1s",
@@ -53,7 +55,8 @@ impl Runner for MockRunner {
             InvariantViolation { finding: violation_of(Property::Monotonicity), count: 2 };
         let is_violated = plan.seed % 10 == 3;
         let expectation_result = |description: &str, passed, spans_all_seeds| ExpectationResult {
-            what: description.to_owned(),
+            what: ExpectationKey::from_stored(&description),
+            remark: None,
             measured: String::new(),
             held: passed,
             over_seeds: spans_all_seeds,
@@ -97,6 +100,7 @@ impl Runner for MockRunner {
             history: None,
             drawn: Vec::new(),
             story: None,
+            details: RunDetails::default(),
             trace: if settings.keep == TraceRetention::All { vec![MOCK_TRACE_RECORD] } else { Vec::new() },
         })
     }

@@ -41,7 +41,7 @@ fn outage_of(file: &Value) -> Option<(Parts, Option<Parts>)> {
     let mut runner = generator::runner_for(&plan);
     runner.keep_outlines();
     let mut verdict = runner.run(plan.clone(), &settings).ok()?;
-    let details = runner.take_details();
+    let details = verdict.details.clone();
     let outage = details.periods.longest.get(&Measure::Unavailability)?;
     let (_, whole) = record(runner.as_mut(), plan.clone(), &settings).ok()?;
     let explanation = explain(&whole, &verdict);

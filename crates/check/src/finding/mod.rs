@@ -6,6 +6,7 @@
 
 mod cause_names;
 pub(crate) mod sentence;
+mod stall;
 pub mod statement;
 mod triage;
 
@@ -19,6 +20,7 @@ use crate::types::At;
 
 #[doc(hidden)]
 pub use crate::finding::sentence::specific_heading;
+pub use crate::finding::stall::Stall;
 
 /// One observation in a violation report: a sentence, and the step at which it became true.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,13 +29,26 @@ pub struct Fact {
     pub at: At,
     /// The observation as a sentence, for example `n5 applied c1#3 at index 2`.
     pub text: String,
+    /// What the sentence means, where code depends on that.
+    pub kind: FactKind,
+}
+
+/// The meaning of a [`Fact`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FactKind {
+    /// A read was served from an outdated state.
+    StaleRead,
+    /// The cluster has stalled.
+    Stall(Stall),
+    /// Anything else.
+    Other,
 }
 
 impl Fact {
     /// Creates an observation for a violation report, which became true at `at`.
     #[must_use]
     pub fn new(at: At, text: impl Into<String>) -> Self {
-        Self { at, text: text.into() }
+        Self { at, text: text.into(), kind: FactKind::Other }
     }
 }
 
@@ -46,6 +61,24 @@ pub struct Finding {
     pub at: At,
     /// The observations that contradict each other: at most two, the older one first.
     pub facts: Vec<Fact>,
+}
+
+impl Finding {
+    /// A violation of `progress`.
+    #[must_use]
+    pub fn of_stall(stall: Stall, at: At, text: String) -> Self {
+        Self {
+            property: Property::Progress,
+            at,
+            facts: vec![Fact { at, text, kind: FactKind::Stall(stall) }],
+        }
+    }
+
+    /// The kind of stall, if this is one.
+    #[must_use]
+    pub fn stall(&self) -> Option<Stall> {
+        if let FactKind::Stall(stall) = self.facts.first()?.kind { Some(stall) } else { None }
+    }
 }
 
 /// The first violation of a protocol invariant, and how often it was violated.

@@ -1,7 +1,7 @@
 //! Formats each structured statement in a violation report as an English sentence.
 
 use crate::finding::statement::{Changed, Effect, Evidence, Statement};
-use crate::internal::{ExactDuration, STALE_READ};
+use crate::internal::ExactDuration;
 use crate::membership::DisplayNodeSet;
 use crate::observe::Role;
 use crate::operation::{DisplayValue, Operation};
@@ -222,17 +222,17 @@ impl fmt::Display for Evidence {
                 write!(f, "the read was served at index {index}, which no node had applied")
             }
             DoneBefore { index } => {
-                write!(f, "{STALE_READ}an operation at index {index} completed before the read began")
+                write!(f, "stale read: an operation at index {index} completed before the read began")
             }
             CommittedBefore { index, command } => {
                 write!(f, "{node} committed index {index} before read {command} began")
             }
             ReadAsOf { command, index } => {
-                write!(f, "{STALE_READ}{node} served {command} from its local state at index {index}")
+                write!(f, "stale read: {node} served {command} from its local state at index {index}")
             }
             ReadTooOld { command, operation, done, read_at } => write!(
                 f,
-                "{STALE_READ}the read was served at index {read_at}, but began after {command} \
+                "stale read: the read was served at index {read_at}, but began after {command} \
                  ({operation}) completed at index {done}"
             ),
             KeyIs { key, value, index } => write!(

@@ -4,7 +4,7 @@
 //! explanation, for example, needs a leader's term or the committed index. Users read the sentence
 //! that [`Evidence`] displays.
 
-use crate::finding::Fact;
+use crate::finding::{Fact, FactKind};
 use crate::membership::Membership;
 use crate::observe::{Kind, Role};
 use crate::operation::{Operation, Value};
@@ -341,7 +341,12 @@ impl Evidence {
 
 impl From<Evidence> for Fact {
     fn from(evidence: Evidence) -> Self {
-        Self::new(evidence.at, evidence.to_string())
+        let is_stale_read = matches!(
+            evidence.says,
+            Statement::DoneBefore { .. } | Statement::ReadAsOf { .. } | Statement::ReadTooOld { .. }
+        );
+        let kind = if is_stale_read { FactKind::StaleRead } else { FactKind::Other };
+        Self { at: evidence.at, text: evidence.to_string(), kind }
     }
 }
 

@@ -22,7 +22,7 @@ use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::internal::{Advice, Resumption};
 use whitewater_campaign::shard::Shard;
 use whitewater_report::test_report::Suite;
-use whitewater_sim::internal::EarlyEnd;
+use whitewater_sim::verdict::EarlyEnd;
 use whitewater_systems::SystemEntry;
 
 pub(super) struct ClusterPart<'a> {
@@ -152,7 +152,7 @@ impl ClusterPart<'_> {
 
 /// A message storm is saved as an unmet expectation, but a node is at fault.
 fn is_storm(group: &FailureGroup) -> bool {
-    group.facts.iter().any(|fact| EarlyEnd::from_text(fact) == EarlyEnd::MessageStorm)
+    group.unmet.iter().any(|result| result.early_end() == Some(EarlyEnd::MessageStorm))
 }
 
 /// The user has not written the suite's expectations, so only the steps show why one is not met.

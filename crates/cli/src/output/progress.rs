@@ -395,6 +395,7 @@ mod tests {
                     seed,
                     step: 1,
                     facts,
+                    unmet: Vec::new(),
                     capsule: None,
                     shrunk: None,
                     story: Default::default(),

@@ -21,7 +21,6 @@ use crate::run::event_files::RunExportFiles;
 use crate::run::printer::ResultPrinter;
 use crate::run::table::print_comparison;
 use std::cell::RefCell;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 use whitewater_campaign::batch::Batch;
@@ -79,8 +78,8 @@ pub(crate) fn run_loaded(
     let rows = prepare_scenarios(&scenarios, seeds, &command_options, systems)?;
     let export_files = RunExportFiles::open(args, &rows)?;
     let output = Output::open(args.runs.results.output.as_deref(), global_args.color)?;
-    let outline = shows_overview(args, global_args, &rows).then(OnceLock::new);
-    let mut printer = ResultPrinter::new(&rows, args, global_args, output, outline.as_ref());
+    let shows_overview = shows_overview(args, global_args, &rows);
+    let mut printer = ResultPrinter::new(&rows, args, global_args, output, shows_overview);
     if !global_args.quiet {
         print_hidden_trace_note(args, &rows);
     }
@@ -190,7 +189,7 @@ fn run_batches(
         eprint(format_args!("{}, {}", start_message(&runnable_scenarios), batch.seeds));
     }
     let progress = RefCell::new(RunProgress::new(total_runs, global_args));
-    let outline = printer.outline;
+    let keeps_outlines = printer.shows_overview;
     let mut on_event = |event: RunEvent<'_>| match event {
         RunEvent::Run { done: finished_runs, total, failed: failed_runs } => {
             progress.borrow_mut().update(finished_runs, total, failed_runs)
@@ -205,7 +204,8 @@ fn run_batches(
         }
     };
     let on_wait = &mut |time, run_for| progress.borrow_mut().update_simulated_time(time, run_for);
-    let (summaries, causes) = run_with_outline(&batches, options, stop_flag, &mut on_event, on_wait, outline);
+    let (summaries, causes) =
+        run_with_outline(&batches, options, stop_flag, &mut on_event, on_wait, keeps_outlines);
     drop(progress);
     let mut summaries = summaries.into_iter();
     let summary_of = |row: &PreparedScenario<'_>| match &row.batch {

@@ -7,7 +7,6 @@ use crate::input::batches::PreparedScenario;
 use crate::output::Output;
 use crate::output::campaign::finish_report;
 use crate::replay::node_logs::collect_node_logs;
-use std::sync::OnceLock;
 use whitewater_campaign::summary::Summary;
 use whitewater_report::admin_requests::admin_request_totals;
 use whitewater_report::failure::{TraceMode, failure_sections_with_logs};
@@ -22,7 +21,6 @@ use whitewater_report::subject::Subject;
 use whitewater_report::test_report::TestReport;
 use whitewater_report::totals::determinism_summary;
 use whitewater_report::trace::LogSource;
-use whitewater_sim::internal::RunDetails;
 use whitewater_sim::trace::NodeLog;
 use whitewater_sim::verdict::Verdict;
 
@@ -37,8 +35,8 @@ pub(crate) struct ResultPrinter<'a> {
     github: &'a GithubEnv,
     /// The number of scenarios whose result has been printed so far.
     printed_count: usize,
-    /// Receives the outline of the only run, if its overview is to be shown.
-    pub(super) outline: Option<&'a OnceLock<RunDetails>>,
+    /// Whether the only run gets an overview.
+    pub(super) shows_overview: bool,
 }
 
 impl<'a> ResultPrinter<'a> {
@@ -47,7 +45,7 @@ impl<'a> ResultPrinter<'a> {
         args: &RunCommandArgs,
         global_args: &'a GlobalArgs,
         output: Output,
-        outline: Option<&'a OnceLock<RunDetails>>,
+        shows_overview: bool,
     ) -> Self {
         let trace_mode = select_trace_mode(args.trace, global_args.verbose);
         let verbosity = Verbosity::from_flags(global_args.quiet, global_args.verbose, rows.len());
@@ -61,7 +59,7 @@ impl<'a> ResultPrinter<'a> {
             output,
             github: &global_args.github,
             printed_count: 0,
-            outline,
+            shows_overview,
         }
     }
 
@@ -83,7 +81,7 @@ impl<'a> ResultPrinter<'a> {
     where
         'a: 's,
     {
-        RunOverview::new(&self.rows.first()?.scenario_info, summary, self.outline?.get()?)
+        RunOverview::new(&self.rows.first()?.scenario_info, summary).filter(|_| self.shows_overview)
     }
 
     fn print_row(&mut self, summary: &Summary) {

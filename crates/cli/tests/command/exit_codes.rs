@@ -18,7 +18,7 @@ use whitewater_scenario::measure::{Histogram, Measure, Measurements};
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
-use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
+use whitewater_sim::verdict::{ExpectationKey, ExpectationResult, RecoveryOutcome, RunDetails, Verdict};
 use whitewater_systems::SystemEntry;
 
 /// A runner that simulates nothing, and returns a canned verdict selected by the planted bug's
@@ -37,7 +37,13 @@ impl Runner for StubRunner {
         };
         let expectation_results = |is_met, over_seeds| {
             let (description, measured) = ("much".to_owned(), "little".to_owned());
-            vec![ExpectationResult { what: description, measured, held: is_met, over_seeds }]
+            vec![ExpectationResult {
+                what: ExpectationKey::from_stored(&description),
+                remark: None,
+                measured,
+                held: is_met,
+                over_seeds,
+            }]
         };
         let mut verdict = passing_verdict(&plan);
         match bug {
@@ -93,6 +99,7 @@ pub(crate) fn passing_verdict(plan: &Plan) -> Verdict {
         drawn: Vec::new(),
         trace: Vec::new(),
         story: None,
+        details: RunDetails::default(),
     }
 }
 

@@ -5,7 +5,7 @@
 mod baseline;
 #[cfg(unix)]
 mod ci_steps;
-mod encodings;
+mod expectation_keys;
 mod imports;
 mod known_failures;
 mod pages;

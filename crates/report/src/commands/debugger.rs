@@ -20,8 +20,7 @@ use whitewater_campaign::recording::indexed_trace::begins_step;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Entry, Index, Nanos, NodeId};
 use whitewater_scenario::predicate::SyntaxError;
-use whitewater_scenario::text::node_names;
-use whitewater_sim::expectations::format_duration;
+use whitewater_scenario::text::{format_duration, node_names};
 use whitewater_sim::trace::{DiskState, Record};
 use whitewater_sim::verdict::Verdict;
 

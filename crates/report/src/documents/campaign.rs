@@ -253,7 +253,7 @@ fn scenario_json(
 ) -> CampaignScenarioJson {
     let unmet_expectations = summary.missed_by.iter();
     let unmet_expectations = unmet_expectations.map(|(expectation, unmet_count)| UnmetExpectationJson {
-        what: expectation.clone(),
+        what: expectation.to_string(),
         runs: unmet_count.runs,
         first: DecimalString(unmet_count.seed),
     });

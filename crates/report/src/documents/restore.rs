@@ -46,7 +46,7 @@ use whitewater_scenario::measure::{Histogram, Measure, MeasureBound, Measurement
 use whitewater_scenario::plan::{Bound, EXTERNAL_SYSTEM};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::admin_requests::{AdminCounts, AdminOutcomes};
-use whitewater_sim::verdict::{ExpectationResult, Verdict};
+use whitewater_sim::verdict::{ExpectationKey, ExpectationResult, RunDetails, Verdict};
 
 #[derive(Deserialize)]
 struct FormatHeader {
@@ -304,7 +304,9 @@ fn restore_scenario(
         summary.found.insert(parse_property(&name)?, RunCount { runs, seed: first_seed.0 });
     }
     for UnmetExpectationJson { what: expectation, runs, first: first_seed } in document.missed {
-        summary.missed_by.insert(expectation, RunCount { runs, seed: first_seed.0 });
+        summary
+            .missed_by
+            .insert(ExpectationKey::from_stored(&expectation), RunCount { runs, seed: first_seed.0 });
     }
     let mut details = document.measure_details.map(|json| json.restore(parse_measure)).transpose()?;
     for run in json.per_seed {
@@ -361,7 +363,7 @@ fn restore_totals(json: TotalsJson) -> Result<Totals, String> {
     })
 }
 
-fn restore_expectation(json: ExpectationJson) -> ((usize, String), ExpectationCounts) {
+fn restore_expectation(json: ExpectationJson) -> ((usize, ExpectationKey), ExpectationCounts) {
     let ExpectationJson {
         place: expectation_index,
         what: expectation,
@@ -375,7 +377,7 @@ fn restore_expectation(json: ExpectationJson) -> ((usize, String), ExpectationCo
     let (first_met_seed, first_unmet_seed) =
         (first_met_seed.map(|seed| seed.0), first_unmet_seed.map(|seed| seed.0));
     (
-        (expectation_index, expectation),
+        (expectation_index, ExpectationKey::from_stored(&expectation)),
         ExpectationCounts {
             over_seeds,
             met,
@@ -412,7 +414,7 @@ fn restore_histograms(
 fn restore_unmet_verdict(json: FailureJson) -> Verdict {
     let restore_result = |result: ExpectationResultJson| {
         let ExpectationResultJson { what: description, measured, held: is_met, over_seeds } = result;
-        ExpectationResult { what: description, measured, held: is_met, over_seeds }
+        ExpectationResult { over_seeds, ..ExpectationResult::from_stored(&description, is_met, measured) }
     };
     Verdict {
         scenario: String::new(),
@@ -440,6 +442,7 @@ fn restore_unmet_verdict(json: FailureJson) -> Verdict {
         drawn: json.drawn.into_iter().collect(),
         story: None,
         trace: Vec::new(),
+        details: RunDetails::default(),
     }
 }
 
@@ -466,6 +469,7 @@ fn restore_failure_group(
         runs: json.runs,
         seed: json.seed.0,
         step: json.step,
+        unmet: ExpectationResult::from_stored_facts(&json.facts).collect(),
         facts: json.facts,
         capsule: json.capsule.map(|name| validate_file_name(&name).map(capsule_path_of)).transpose()?,
         shrunk: json.shrunk.map(ShrinkSummary::from),

@@ -404,7 +404,7 @@ fn expectations_json(subject: &Subject, summary: &Summary) -> Vec<ExpectationJso
         let is_decided = matches!(status, ExpectationStatus::Met | ExpectationStatus::Missed);
         ExpectationJson {
             place: position,
-            what: key.to_owned(),
+            what: key.to_string(),
             over_seeds: counts.over_seeds,
             held: (is_decided && summary.is_complete() && counts.met + counts.unmet > 0)
                 .then_some(status == ExpectationStatus::Met),
@@ -495,8 +495,8 @@ fn violation_json(violation: &Finding) -> ViolationJson {
 }
 
 fn expectation_result_json(result: &ExpectationResult) -> ExpectationResultJson {
-    let ExpectationResult { what: description, measured, held: is_met, over_seeds } = result.clone();
-    ExpectationResultJson { what: description, measured, held: is_met, over_seeds }
+    let ExpectationResult { what, measured, held, over_seeds, .. } = result.clone();
+    ExpectationResultJson { what: what.to_string(), measured, held, over_seeds }
 }
 
 pub(crate) fn status_name(status: ScenarioStatus) -> &'static str {

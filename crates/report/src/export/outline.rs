@@ -15,8 +15,7 @@ use whitewater_campaign::why::Line;
 use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::TimelineEntry;
-use whitewater_scenario::text::nodes_in_mask;
-use whitewater_sim::expectations::format_duration;
+use whitewater_scenario::text::{format_duration, nodes_in_mask};
 use whitewater_sim::internal::Periods;
 use whitewater_sim::trace::{Record, RecordKind};
 

@@ -305,7 +305,7 @@ fn violation_json(violation: &Finding) -> ViolationJson<'_> {
         facts: violation
             .facts
             .iter()
-            .map(|Fact { at, text }| ViolationDetailJson { text, step: at.step })
+            .map(|Fact { at, text, .. }| ViolationDetailJson { text, step: at.step })
             .collect(),
     }
 }

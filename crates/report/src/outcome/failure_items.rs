@@ -17,8 +17,7 @@ use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
 use whitewater_components::internal::ComponentScenario;
 use whitewater_scenario::plan::Claim;
-use whitewater_sim::internal::ExpectationKind;
-use whitewater_sim::verdict::{ExpectationResult, Verdict};
+use whitewater_sim::verdict::{ExpectationKey, ExpectationKind, Verdict};
 
 /// A distinct failure of one scenario, or a problem with the whole CLI invocation, such as a missing
 /// shard.
@@ -117,7 +116,7 @@ pub(crate) fn failure_items(
                 .map(|(property, run_count)| builder.item_for_violation(*property, *run_count, None)),
         );
     }
-    let has_failure_group = |expectation: &str| {
+    let has_failure_group = |expectation: &ExpectationKey| {
         groups.iter().filter(is_in_scenario).any(|group| group.reports_unmet_expectation(expectation))
     };
     let ungrouped_misses = summary.missed_by.iter().filter(|(key, _)| !has_failure_group(key));
@@ -221,19 +220,23 @@ impl FailureItemBuilder<'_> {
         }
     }
 
-    fn unmet_expectation_item(&self, key: &str, count: RunCount) -> FailureItem {
+    fn unmet_expectation_item(&self, key: &ExpectationKey, count: RunCount) -> FailureItem {
         // The summary has the results of only one run.
-        let example =
-            self.summary.missed.as_deref().filter(|verdict| verdict.unmet().any(|result| result.what == key));
-        let results = example.into_iter().flat_map(Verdict::unmet).filter(|result| result.what == key);
-        let mut details = Vec::from_iter(results.map(ExpectationResult::sentence));
-        let (kind, title) = (ExpectationKind::from_key(key), ExpectationResult::title_for_key(key));
+        let example = self
+            .summary
+            .missed
+            .as_deref()
+            .filter(|verdict| verdict.unmet().any(|result| result.what == *key));
+        let results =
+            Vec::from_iter(example.into_iter().flat_map(Verdict::unmet).filter(|result| result.what == *key));
+        let mut details = Vec::from_iter(results.iter().map(|result| result.sentence()));
+        let (kind, title) = (key.kind(), key.name());
         details.extend(details.is_empty().then(|| format!("expected: {title}")));
         let seed = example.map_or(count.seed, |verdict| verdict.seed);
         FailureItem {
             title: match kind == ExpectationKind::Recovery {
                 true => short_property_heading(Property::Progress),
-                false => unmet_heading(&details),
+                false => unmet_heading(results),
             },
             qualifier: if kind == ExpectationKind::Recovery { String::new() } else { format!(": {title}") },
             details,
@@ -273,7 +276,7 @@ impl FailureItemBuilder<'_> {
     fn overall_miss_item(&self, OverallMiss { key, sentence, worst_run }: OverallMiss) -> FailureItem {
         let totals = &self.summary.totals;
         FailureItem {
-            title: key,
+            title: key.to_string(),
             failure_rate: format!("{} together", pluralize(totals.runs, "run")),
             example_run: String::new(),
             details: [sentence]

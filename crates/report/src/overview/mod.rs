@@ -27,10 +27,9 @@ use whitewater_check::observe::Role;
 use whitewater_scenario::internal::{DISRUPTION_OPTION, ScenarioExt, is_set_by_preset};
 use whitewater_scenario::plan::{ClientRetries, MEMBERS_OPTION, Plan, Quantifier};
 use whitewater_scenario::text::node_ranges;
-use whitewater_sim::internal::expectation_title;
-use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, Periods, RunDetails, is_known_failure};
+use whitewater_sim::internal::Periods;
 use whitewater_sim::trace::{Record, RecordKind};
-use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
+use whitewater_sim::verdict::{ExpectationKind, ExpectationResult, RecoveryOutcome, Remark, Verdict};
 
 /// A terminal's 24 rows, less one for the next prompt.
 const SCREEN_HEIGHT: usize = 23;
@@ -61,8 +60,9 @@ pub struct RunOverview<'a> {
 impl<'a> RunOverview<'a> {
     /// Returns `None` unless the scenario ran exactly once, on a runner that keeps outlines.
     #[must_use]
-    pub fn new(subject: &'a Subject, summary: &'a Summary, details: &'a RunDetails) -> Option<Self> {
-        let verdict = summary.only.as_deref().filter(|_| !details.outline.is_empty())?;
+    pub fn new(subject: &'a Subject, summary: &'a Summary) -> Option<Self> {
+        let verdict = summary.only.as_deref().filter(|verdict| !verdict.details.outline.is_empty())?;
+        let details = &verdict.details;
         let (commits, records): (_, Vec<Record>) =
             details.outline.iter().partition(|record| record.what == RecordKind::Committed);
         let recovery_position =
@@ -348,7 +348,7 @@ impl<'a> RunOverview<'a> {
         let describe = |result: &'a ExpectationResult| {
             let fails_scenario = !result.over_seeds;
             let (style, status) = match (result.held, fails_scenario) {
-                (true, _) if is_known_failure(result) => (Style::Notice, "unmet"),
+                (true, _) if result.remark == Some(Remark::KnownFailure) => (Style::Notice, "unmet"),
                 (true, _) => (Style::Plain, "ok"),
                 (false, true) => (Style::Bad, "unmet"),
                 (false, false) => (Style::Notice, "not in this seed"),
@@ -356,22 +356,22 @@ impl<'a> RunOverview<'a> {
             #[expect(clippy::wildcard_enum_match_arm, reason = "the scenario did not ask for the others")]
             let value = match result.kind() {
                 // A campaign has many of these, and most seeds miss most of them.
-                ExpectationKind::Condition(Quantifier::Sometimes, condition) if !result.held && !fails_scenario => {
-                    unseen_conditions.push(condition);
+                ExpectationKind::Condition(Quantifier::Sometimes) if !result.held && !fails_scenario => {
+                    unseen_conditions.push(result.what.argument());
                     return None;
                 }
                 ExpectationKind::Violation(_) if result.held => ", as expected".to_owned(),
-                ExpectationKind::Condition(Quantifier::Never, _) if status == "ok" => ": never true".to_owned(),
+                ExpectationKind::Condition(Quantifier::Never) if status == "ok" => ": never true".to_owned(),
                 ExpectationKind::Violation(_)
-                | ExpectationKind::LeaderWithin(_)
-                | ExpectationKind::CommittedAtLeast(_)
+                | ExpectationKind::LeaderWithin
+                | ExpectationKind::CommittedAtLeast
                 | ExpectationKind::Condition(..)
-                | ExpectationKind::Other(_)
+                | ExpectationKind::CapacityBound(_) | ExpectationKind::Unknown
                 // Any further sentence is advice, which the failure repeats.
                 | ExpectationKind::Percentile(..) => format!(": {}", result.measured.split(". ").next()?),
                 _ => return None,
             };
-            Some((style, format!("[{status}] {}{value}", expectation_title(&result.what))))
+            Some((style, format!("[{status}] {}{value}", result.what.title())))
         };
         let mut phrases = Vec::from_iter(self.verdict.expected.iter().filter_map(describe));
         if lists_unseen && !unseen_conditions.is_empty() {

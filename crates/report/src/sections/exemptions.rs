@@ -6,7 +6,7 @@ use crate::text::styled::{Style, StyledText, Wrap};
 use whitewater_check::exemptions::{Cause, Exemptions, FailureFrequency, KnownFailure, Waiver};
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::plan::Claim;
-use whitewater_sim::internal::{ExpectationKind, is_unmet_cause};
+use whitewater_sim::verdict::{ExpectationKey, ExpectationKind};
 
 /// The maximum number of known failures that are listed individually. Beyond it, only their count
 /// is printed, so that the list does not hide the explanation of a failure.
@@ -60,12 +60,8 @@ pub(crate) fn known_failure_note(
 #[must_use]
 pub fn describe_cause(cause: &Cause) -> String {
     let text = printable(&cause.to_string());
-    match text.split('`').nth(1).filter(|_| is_unmet_cause(cause)).map(ExpectationKind::from_key) {
-        Some(kind @ ExpectationKind::TimelineRuns) => {
-            text.replace(&format!("unmet `{kind}`"), "an event that the timeline waits for never happens")
-        }
-        Some(_) | None => text,
-    }
+    let key = ExpectationKey::from(ExpectationKind::TimelineRuns);
+    text.replace(&format!("unmet `{key}`"), "an event that the timeline waits for never happens")
 }
 
 fn reason_suffix(reason: &str) -> String {

@@ -20,11 +20,8 @@ use whitewater_campaign::why::Explanation;
 use whitewater_check::finding::InvariantViolation;
 use whitewater_check::property::Property;
 use whitewater_scenario::measure::MeasureBound;
-use whitewater_sim::internal::HasExpectationKind;
-use whitewater_sim::internal::expectation_title;
-use whitewater_sim::internal::{ExpectationKind, unexpected_stall};
 use whitewater_sim::trace::NodeLog;
-use whitewater_sim::verdict::{ExpectationResult, Verdict};
+use whitewater_sim::verdict::{ExpectationKey, ExpectationKind, ExpectationResult, Verdict};
 
 /// How much of a failing run's trace the text report prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -124,8 +121,9 @@ impl ScenarioFailures<'_> {
         }
         for result in verdict.expected.iter().filter(|result| result.held) {
             if let ExpectationKind::Violation(expected) = result.kind()
-                && expected != first_violation.property.name()
+                && expected != first_violation.property
             {
+                let expected = expected.name();
                 let unexpected = first_violation.property.name();
                 output.append(detail_line(format!(
                     "{expected} is violated as expected, but the scenario does not expect a violation of {unexpected}"
@@ -201,10 +199,10 @@ impl ScenarioFailures<'_> {
     ) -> (Severity, StyledText) {
         let empty_explanation = Explanation::default();
         let explanation = self.summary.stories.get(&verdict.seed).unwrap_or(&empty_explanation);
-        let stall = unexpected_stall(verdict);
+        let stall = verdict.unexpected_stall();
         let severity = if stall.is_some() { Severity::Liveness } else { Severity::Expectation };
         let title = unmet_run_heading(verdict);
-        let stalled_runs = self.summary.missed_by.get(&ExpectationKind::Recovery.to_string());
+        let stalled_runs = self.summary.missed_by.get(&ExpectationKey::from(ExpectationKind::Recovery));
         let stalled_runs =
             stalled_runs.map_or(self.summary.totals.stalled.min(self.summary.unmet), |count| count.runs);
         let runs = if stall.is_some() { stalled_runs } else { self.summary.unmet };
@@ -215,16 +213,14 @@ impl ScenarioFailures<'_> {
             .append(scenario_seed_caption(&self.subject.scenario, verdict.seed, explanation))
             .append(explanation::explanation_table(explanation));
         // The example need not have missed what the other runs have. If it has stalled, the heading counts only stalls.
-        let is_shown = |key: &str| match stall {
-            Some(_) => {
-                self.summary.wanted == 1 || ExpectationKind::from_key(key) == ExpectationKind::Recovery
-            }
+        let is_shown = |key: &ExpectationKey| match stall {
+            Some(_) => self.summary.wanted == 1 || key.kind() == ExpectationKind::Recovery,
             None => {
-                verdict.unmet().any(|result| result.what == key) && self.summary.missed_by[key].runs == runs
+                verdict.unmet().any(|result| result.what == *key) && self.summary.missed_by[key].runs == runs
             }
         };
         for (key, count) in self.summary.missed_by.iter().filter(|(key, _)| !is_shown(key)) {
-            let (runs, title) = (pluralize(count.runs, "run"), expectation_title(key));
+            let (runs, title) = (pluralize(count.runs, "run"), key.title());
             output.append(detail_line(format!("Not met in {runs} (first seed {}): {title}", count.seed)));
         }
         if trace_mode != TraceMode::Story {
@@ -290,7 +286,7 @@ impl ScenarioFailures<'_> {
 
 /// An expectation that the runs together do not meet, although none of them has failed because of it.
 pub(crate) struct OverallMiss {
-    pub(crate) key: String,
+    pub(crate) key: ExpectationKey,
     pub(crate) sentence: String,
     /// Names the run that is furthest from a bound, if there are several, and gives the command that shows it. That run
     /// alone may pass.
@@ -307,7 +303,7 @@ pub(crate) fn describe_overall_misses(subject: &Subject, summary: &Summary) -> V
             format!("worst is seed {}, with {percentile}{}", run.seed, bound.measure.format_value(run.value));
         Some((text, subject.rerun_command(run.seed, "")))
     };
-    let describe = |(key, bound): (String, Option<(MeasureBound, ExpectationResult)>)| match bound {
+    let describe = |(key, bound): (ExpectationKey, Option<(MeasureBound, ExpectationResult)>)| match bound {
         Some((bound, result)) => {
             OverallMiss { key, sentence: result.sentence(), worst_run: worst_run(bound) }
         }

@@ -23,8 +23,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::property::Property;
-use whitewater_sim::internal::expectation_title;
-use whitewater_sim::internal::{ExpectationKind, capacity_heading, read_unmet_fact};
+use whitewater_sim::internal::capacity_heading;
+use whitewater_sim::verdict::ExpectationKind;
 
 /// A failure saved by an earlier campaign, and the result of replaying it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -168,9 +168,9 @@ fn ungrouped_failures(
         })
     {
         let mut output = fail_line(UNMET_EXPECTATION_HEADING, &scenario.run_count_suffix(count.runs));
-        output.append(detail_line(format!("expected: {}", expectation_title(expectation))));
+        output.append(detail_line(format!("expected: {}", expectation.title())));
         // A campaign saves a storm or a livelock, so that has a group.
-        if ExpectationKind::from_key(expectation) == ExpectationKind::Termination {
+        if expectation.kind() == ExpectationKind::Termination {
             output.append(detail_line(
                 "a run that is out of memory is not saved; shorten `run_for` or reduce the load",
             ));
@@ -285,10 +285,10 @@ impl RepresentativeGroup<'_> {
         let title = if is_violation {
             heading_for_details(*property, &self.group.facts).unwrap_or_else(|| property_heading(*property))
         } else {
-            unmet_heading(&self.group.facts)
+            unmet_heading(&self.group.unmet)
         };
         let mut output = fail_line(&title, &self.heading_suffix());
-        let missed = || self.group.facts.iter().filter_map(|fact| read_unmet_fact(fact));
+        let missed = || self.group.unmet.iter();
         let requirement = suite_requirement(self.subject, missed()).filter(|_| !is_violation);
         let replaced = missed().filter(|result| requirement.is_some() && !verbose && is_invariant(result));
         let replaced = Vec::from_iter(replaced.map(|result| result.sentence()));

@@ -12,17 +12,15 @@ use whitewater_check::finding::Finding;
 use whitewater_check::finding::specific_heading;
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::plan::Quantifier;
-use whitewater_sim::internal::{
-    EarlyEnd, ExpectationKind, HasExpectationKind, capacity_heading, read_unmet_fact, unexpected_stall,
-};
-use whitewater_sim::verdict::{ExpectationResult, Verdict};
+use whitewater_sim::internal::capacity_heading;
+use whitewater_sim::verdict::{ExpectationKind, ExpectationResult, Verdict};
 
 /// The failure heading for a run that did not meet one of the scenario's `expect` assertions.
 pub(crate) const UNMET_EXPECTATION_HEADING: &str = "expectation not met";
 
-/// The heading of a run that has failed without a violation or a stall, given the sentences that describe it.
-pub(crate) fn unmet_heading(sentences: impl IntoIterator<Item: AsRef<str>>) -> String {
-    let heading = sentences.into_iter().find_map(|sentence| EarlyEnd::from_text(sentence.as_ref()).heading());
+/// The heading of a run that has failed without a violation or a stall.
+pub(crate) fn unmet_heading(results: impl IntoIterator<Item: Borrow<ExpectationResult>>) -> String {
+    let heading = results.into_iter().find_map(|result| result.borrow().early_end()?.heading());
     heading.unwrap_or(UNMET_EXPECTATION_HEADING).to_owned()
 }
 
@@ -90,19 +88,17 @@ pub(crate) fn violation_fail_lines(named: &Finding, explained: &Finding, suffix:
 
 /// The heading of a run that has failed without a violation.
 pub(crate) fn unmet_run_heading(verdict: &Verdict) -> String {
-    unexpected_stall(verdict).map_or_else(
-        || unmet_heading(verdict.unmet().map(ExpectationResult::sentence)),
-        |stall| property_heading(stall.property),
-    )
+    verdict
+        .unexpected_stall()
+        .map_or_else(|| unmet_heading(verdict.unmet()), |stall| property_heading(stall.property))
 }
 
 /// The name of a failure, given its property and details. Every output calls the failure by this name.
 #[must_use]
 pub fn failure_name(property: Property, details: &[String]) -> String {
-    let is_unmet_expectation =
-        property == Property::Progress && details.iter().any(|detail| read_unmet_fact(detail).is_some());
-    if is_unmet_expectation {
-        return unmet_heading(details);
+    let unmet = Vec::from_iter(ExpectationResult::from_stored_facts(details));
+    if property == Property::Progress && !unmet.is_empty() {
+        return unmet_heading(unmet);
     }
     heading_for_details(property, details).unwrap_or_else(|| short_property_heading(property))
 }
@@ -213,16 +209,16 @@ pub(crate) fn suite_requirement(
 
 /// The predicate of a `never` or an `always` has no measured values that would add to its scenario's description.
 pub(crate) fn is_invariant(result: &ExpectationResult) -> bool {
-    matches!(result.kind(), ExpectationKind::Condition(Quantifier::Never | Quantifier::Always, _))
+    matches!(result.kind(), ExpectationKind::Condition(Quantifier::Never | Quantifier::Always))
 }
 
-/// Returns the details of a failure group as sentences. An unmet expectation is stored as its name
-/// and measured value, so it is converted to a sentence here.
+/// Returns the details of a failure group as sentences.
 pub(crate) fn failure_group_details(group: &FailureGroup) -> Vec<String> {
-    let as_unmet_expectation = |detail: &str| {
-        read_unmet_fact(detail).filter(|_| group.is_unmet_expectation()).map(|result| result.sentence())
-    };
-    group.facts.iter().map(|detail| as_unmet_expectation(detail).unwrap_or_else(|| detail.clone())).collect()
+    if group.unmet.is_empty() {
+        group.facts.clone()
+    } else {
+        group.unmet.iter().map(ExpectationResult::sentence).collect()
+    }
 }
 
 /// Formats the command that reproduces a failure as an indented line that is never wrapped.

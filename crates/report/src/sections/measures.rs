@@ -10,7 +10,7 @@ use whitewater_campaign::summary::Summary;
 use whitewater_scenario::draws::Chance;
 use whitewater_scenario::measure::{Histogram, Measure, Measurements, Quantity, Statistic};
 use whitewater_scenario::plan::{Action, ClientRetries, Plan, TimelineEntry, Trigger};
-use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
+use whitewater_sim::verdict::ExpectationKind;
 
 const INDENT: &str = "     ";
 

@@ -13,10 +13,8 @@ use crate::timeline::trace::{LogSource, styled_trace};
 use std::collections::BTreeMap;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_check::property::Property;
-use whitewater_sim::internal::ExpectationKind;
-use whitewater_sim::internal::expectation_title;
 use whitewater_sim::trace::NodeLog;
-use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
+use whitewater_sim::verdict::{ExpectationKey, ExpectationKind, ExpectationResult, Outcome, Verdict};
 
 /// The verbosity of the text output.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -144,13 +142,13 @@ fn passed_run_trace(
 }
 
 /// A skipped recovery check is recorded among the results of the expectations, although the scenario did not declare it.
-fn is_skipped_check(key: &str) -> bool {
-    matches!(ExpectationKind::from_key(key), ExpectationKind::ProbeOmitted | ExpectationKind::RecoverySkipped)
+fn is_skipped_check(key: &ExpectationKey) -> bool {
+    matches!(key.kind(), ExpectationKind::ProbeOmitted | ExpectationKind::RecoverySkipped)
 }
 
-fn expectation_label(expectation: &str) -> String {
+fn expectation_label(expectation: &ExpectationKey) -> String {
     let prefix = if is_skipped_check(expectation) { "" } else { "expect " };
-    format!("{prefix}{}", expectation_title(expectation))
+    format!("{prefix}{}", expectation.title())
 }
 
 /// Formats the verbose details of a scenario: the result of each expectation, the properties that
@@ -159,7 +157,7 @@ fn expectation_lines(summary: &Summary) -> StyledText {
     let mut output = StyledText::new();
     let mut add_line = |text: String| _ = output.plain(format!("     {text}")).end_line();
     let bound_results: BTreeMap<usize, ExpectationResult> = summary.bound_results().collect();
-    let is_measure = |key: &str| matches!(ExpectationKind::from_key(key), ExpectationKind::Measurement(_));
+    let is_measure = |key: &ExpectationKey| matches!(key.kind(), ExpectationKind::Measurement(_));
     match &summary.only {
         Some(verdict) => {
             verdict.expected.iter().filter(|result| !is_measure(&result.what)).for_each(|result| {

@@ -12,7 +12,7 @@ use whitewater_campaign::why::Explanation;
 use whitewater_check::property::Property;
 use whitewater_scenario::plan::{Plan, TimelineEntry, Trigger};
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::expectations::format_duration;
+use whitewater_scenario::text::format_duration;
 
 /// The value of the `format` field in the JSON output of `whitewater shrink`.
 const JSON_FORMAT_NAME: &str = "whitewater/shrink";

@@ -3,10 +3,8 @@
 use crate::sections::preset::validation_notes;
 use crate::subject::Subject;
 use std::slice;
-use whitewater_sim::internal::{
-    ExpectationKind, HasExpectationKind, claim_key, has_late_commits, has_late_condition, names_probe,
-};
-use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
+use whitewater_sim::internal::names_probe;
+use whitewater_sim::verdict::{ExpectationKey, ExpectationKind, ExpectationResult, Outcome, Verdict};
 
 pub(crate) const LATE_COMMITS_NOTE: &str = "`committed_at_least` was met only during the recovery check";
 pub(crate) const LATE_CONDITION_NOTE: &str = "`eventually` was met only after the faults ended";
@@ -44,15 +42,15 @@ pub fn unchecked_in_run(subject: &Subject, verdict: &Verdict) -> Vec<String> {
             )
         }));
         let plan = subject.scenario.plan(verdict.seed);
-        let is_missing = |key: &String| verdict.expected.iter().all(|result| result.what != *key);
-        let missing_keys = plan.expect.iter().map(|claim| claim_key(claim)).filter(is_missing);
+        let is_missing = |key: &ExpectationKey| verdict.expected.iter().all(|result| result.what != *key);
+        let missing_keys = plan.expect.iter().map(ExpectationKey::of).filter(is_missing);
         notes.extend(
             missing_keys.map(|key| format!("not checked, because the run ended before it was due: `{key}`")),
         );
     }
     notes.extend(subject.scenario.plan(verdict.seed).allow_stale_reads.then(|| STALE_READS_NOTE.to_owned()));
-    notes.extend(has_late_commits(verdict).then(|| LATE_COMMITS_NOTE.to_owned()));
-    notes.extend(has_late_condition(verdict).then(|| LATE_CONDITION_NOTE.to_owned()));
+    notes.extend(verdict.has_late_commits().then(|| LATE_COMMITS_NOTE.to_owned()));
+    notes.extend(verdict.has_late_condition().then(|| LATE_CONDITION_NOTE.to_owned()));
     notes.extend(validation_notes(slice::from_ref(subject)));
     notes
 }

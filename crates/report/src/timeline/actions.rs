@@ -6,10 +6,9 @@
 use crate::text::format::{format_time, pluralize, printable};
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::{Action, AdminRequest, ClientMessage, TimelineEntry};
-use whitewater_scenario::text::node_ranges;
+use whitewater_scenario::text::{format_duration, node_ranges};
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::expectations::format_duration;
 use whitewater_sim::internal::{
     ActionReport, ActionWait, DiskReplacementWait, InboxObstacle, SeenMessage, Sighting,
 };

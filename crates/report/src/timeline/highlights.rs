@@ -11,10 +11,9 @@ use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{At, NodeId};
 use whitewater_scenario::plan::TimelineEntry;
-use whitewater_scenario::text::nodes_in_mask;
+use whitewater_scenario::text::{format_duration, nodes_in_mask};
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::expectations::format_duration;
 use whitewater_sim::internal::{ActionReport, Periods};
 use whitewater_sim::trace::{Record, RecordKind};
 

@@ -43,6 +43,7 @@ fn failure_group(scenario_file: &str, seed: u64, causal_trail: &[&'static str]) 
         seed,
         step: 7_837,
         facts: vec!["n4 held [129]".to_owned(), "n1 leads without it".to_owned()],
+        unmet: Vec::new(),
         capsule: Some("reports/failures/leader-completeness-9f3c.json".to_owned()),
         shrunk: Some(ShrinkSummary {
             from: FailingRunSize { steps: 7_837, faults: 41, nodes: 5 },

@@ -13,7 +13,7 @@ use whitewater_scenario::measure::{Histogram, Measure, MeasureBound, Measurement
 use whitewater_scenario::plan::{Bound, Claim, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::trace::{Record, RecordKind};
-use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
+use whitewater_sim::verdict::{ExpectationKey, ExpectationResult, RecoveryOutcome, RunDetails, Verdict};
 
 pub(crate) fn test_subject(name: &str, seeds: SeedRange) -> Subject {
     let options = CommandOptions { program: "whitewater".to_owned(), ..CommandOptions::default() };
@@ -76,6 +76,7 @@ pub(crate) fn passing_verdict(seed: u64) -> Verdict {
         history: None,
         drawn: Vec::new(),
         story: None,
+        details: RunDetails::default(),
         trace: (1..=40).map(record_at_step).collect(),
     }
 }
@@ -109,7 +110,8 @@ pub(crate) fn violated_verdict(seed: u64) -> Verdict {
 
 pub(crate) fn unmet_expectation_verdict(seed: u64) -> Verdict {
     let expectation_result = |description: &str, measured_value: &str, passed| ExpectationResult {
-        what: description.to_owned(),
+        what: ExpectationKey::from_stored(&description),
+        remark: None,
         measured: measured_value.to_owned(),
         held: passed,
         over_seeds: false,
@@ -142,7 +144,8 @@ pub(crate) fn summary_with_election_bound(seeds: SeedRange, bound: Bound, verdic
     for mut verdict in verdicts {
         let (_, description) = summary.expectations.keys().next().expect("the plan has a bound").clone();
         verdict.expected = vec![ExpectationResult {
-            what: description,
+            what: ExpectationKey::from_stored(&description),
+            remark: None,
             measured: String::new(),
             held: false,
             over_seeds: true,

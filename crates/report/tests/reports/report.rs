@@ -18,7 +18,7 @@ use whitewater_report::scenario_line::Columns;
 use whitewater_report::trace::TraceStyle;
 use whitewater_scenario::plan::Bound;
 use whitewater_sim::trace::{Record, RecordKind};
-use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
+use whitewater_sim::verdict::{ExpectationKey, ExpectationResult, RecoveryOutcome, Verdict};
 
 #[test]
 fn scenario_result_lines_are_aligned_in_columns() {
@@ -219,7 +219,8 @@ fn sometimes_expectation_that_no_seed_meets_is_reported_as_failure() {
     let verdict_with_unmet_sometimes = |seed| {
         let name = "sometimes truncated".to_owned();
         let expectation_results = vec![ExpectationResult {
-            what: name,
+            what: ExpectationKey::from_stored(&name),
+            remark: None,
             measured: "never".to_owned(),
             held: false,
             over_seeds: true,
@@ -410,7 +411,8 @@ fn expectation_over_all_seeds_is_null_in_json_until_all_runs_finish() {
             let (description, measured_value) = ("something".to_owned(), String::new());
             Verdict {
                 expected: vec![ExpectationResult {
-                    what: description,
+                    what: ExpectationKey::from_stored(&description),
+                    remark: None,
                     measured: measured_value,
                     held: passed,
                     over_seeds: is_cross_seed,

@@ -6,7 +6,7 @@ use crate::syntax::json::Json;
 use schemars::JsonSchema;
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use std::fmt;
-use whitewater_check::finding::{Fact, Finding};
+use whitewater_check::finding::{Finding, Stall};
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, Nanos};
 
@@ -94,9 +94,9 @@ impl RecordedFailure {
     pub fn stall(&self) -> Option<Finding> {
         let step = self.step.try_into().unwrap_or(u32::MAX);
         let at = At { step, time: self.time.unwrap_or(0), ..At::default() };
-        let facts = self.facts.iter().map(|text| Fact::new(at, text.clone())).collect();
+        let text = self.facts.first().cloned().unwrap_or_default();
         let is_stall = self.property == Property::Progress && !self.is_unmet_expectation();
-        is_stall.then_some(Finding { property: self.property, at, facts })
+        is_stall.then(|| Finding::of_stall(Stall::from_stored(&text), at, text))
     }
 
     /// Serializes the failure as the `found` field of a capsule (a saved failing run).

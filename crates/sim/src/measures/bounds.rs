@@ -1,23 +1,8 @@
 //! Compares a percentile of a measure with its bound, for one run or for many.
 
 use crate::verdict::ExpectationResult;
-use crate::verdict::kind::ExpectationKind;
 use whitewater_scenario::measure::{Group, MeasureBound, Measurements};
 use whitewater_scenario::plan::Bound;
-
-/// The key of a bound's expectation.
-#[must_use]
-pub fn bound_key(MeasureBound { measure, percent, bound }: MeasureBound) -> String {
-    let limit = match bound {
-        Bound::AtMost(max) => format!("at most {}", measure.format_value(max)),
-        Bound::AtLeast(min) => format!("at least {}", measure.format_value(min)),
-    };
-    // Saved results have the keys, so those of `capacity` keep their underscores.
-    if measure.needs_capacity() {
-        return format!("{} p{percent} {limit}", measure.name());
-    }
-    ExpectationKind::Percentile(measure, &format!("{percent} {limit}")).to_string()
-}
 
 /// Returns true if a measured value misses a bound that limits every value.
 #[must_use]
@@ -55,5 +40,5 @@ pub fn check_measure_bound(
             Some(value) => format!("just {} {measured}", if value > limit { "over" } else { "under" }),
             None => measured,
         };
-    ExpectationResult { what: bound_key(bound), measured, held, over_seeds }
+    ExpectationResult { over_seeds, ..ExpectationResult::new(bound, held, measured) }
 }

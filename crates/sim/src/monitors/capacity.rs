@@ -2,10 +2,8 @@
 
 use crate::capacity::series::CapacitySample;
 use crate::environment::Environment;
-use crate::measures::bounds::bound_key;
 use crate::queue::event::ScheduledEvent;
-use crate::verdict::ExpectationResult;
-use crate::verdict::kind::ExpectationKind;
+use crate::verdict::{ExpectationKey, ExpectationKind, ExpectationResult};
 use crate::view::ClusterView;
 use std::collections::BTreeMap;
 use whitewater_check::types::{Index, Nanos, NodeId};
@@ -157,15 +155,11 @@ impl CapacityMonitor {
         };
         let absence =
             if is_time { "no samples (no node fell behind)" } else { "no samples (nothing was sent)" };
-        ExpectationResult {
-            what: match bound {
-                Some(bound) => bound_key(MeasureBound { measure, percent, bound }),
-                None => ExpectationKind::Measurement(measure).to_string(),
-            },
-            measured: found.map_or(absence, |found| &found.text).to_owned(),
-            held,
-            over_seeds: false,
-        }
+        let key: ExpectationKey = match bound {
+            Some(bound) => MeasureBound { measure, percent, bound }.into(),
+            None => ExpectationKind::Measurement(measure).into(),
+        };
+        ExpectationResult::new(key, held, found.map_or(absence, |found| &found.text).to_owned())
     }
 
     fn measurements_of(&self, view: &ClusterView<'_>, measure: Measure) -> Vec<Measurement> {

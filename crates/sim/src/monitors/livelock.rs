@@ -8,7 +8,6 @@
 use crate::environment::Environment;
 use crate::record::decoded::TraceEvent;
 use crate::record::trace::{Record, RecordKind, TraceRetention};
-use crate::verdict::measured::LIVELOCK;
 use std::collections::BTreeMap;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::Nanos;
@@ -89,7 +88,7 @@ impl LivelockDetector {
                 let summary =
                     describe_most_frequent_event(&environment.trace.records()[first_traced_record..]);
                 let message = format!(
-                    "{LIVELOCK} stayed at {} for more than {STEPS_BETWEEN_CHECKS} steps",
+                    "virtual time stayed at {} for more than {STEPS_BETWEEN_CHECKS} steps",
                     format_duration(now)
                 );
                 self.diagnosis = Some(message + &summary);

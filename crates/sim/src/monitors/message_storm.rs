@@ -2,8 +2,7 @@
 
 use crate::environment::Environment;
 use crate::environment::node_messages::Envelope;
-use crate::verdict::kind::SIMULATOR_LIMIT;
-use crate::verdict::measured::MESSAGE_STORM;
+use crate::verdict::{EarlyEnd, ExpectationResult};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use whitewater_check::observe::{Kind, Role};
@@ -87,12 +86,12 @@ impl StormDetector {
         self.has_found_storm || self.futile_windows.is_storm() || self.has_reached_step_limit
     }
 
-    pub(crate) fn diagnosis(&self, environment: &Environment) -> Option<String> {
+    pub(crate) fn diagnosis(&self, environment: &Environment) -> Option<ExpectationResult> {
         if self.has_reached_step_limit {
-            return Some(format!(
-                "{SIMULATOR_LIMIT}: a program may take {MAX_PROGRAM_STEPS} steps in a run; shorten `run_for` or \
+            return Some(EarlyEnd::SimulatorLimit.result(&format!(
+                "a program may take {MAX_PROGRAM_STEPS} steps in a run; shorten `run_for` or \
                  reduce the load"
-            ));
+            )));
         }
         let in_flight = environment.messages.used_slot_count();
         let description = if self.has_found_storm {
@@ -108,7 +107,8 @@ impl StormDetector {
         } else {
             return None;
         };
-        Some(describe_message_storm(environment, &description) + "; check the leader's flow control")
+        let details = describe_message_storm(environment, &description) + "; check the leader's flow control";
+        Some(EarlyEnd::MessageStorm.result(&details))
     }
 }
 
@@ -163,10 +163,7 @@ pub(crate) fn describe_message_storm(environment: &Environment, limit_descriptio
             true => format!("{count} from {from} to {to}"),
             false => format!("{count} {} from {from} to {to}", kind.name()),
         });
-    format!(
-        "{MESSAGE_STORM}: {limit_description}; busiest links: {}",
-        busiest_links.collect::<Vec<_>>().join(", ")
-    )
+    format!("{limit_description}; busiest links: {}", busiest_links.collect::<Vec<_>>().join(", "))
 }
 
 /// Returns true if in-flight messages hold more than half of all log entries in memory.

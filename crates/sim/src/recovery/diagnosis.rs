@@ -19,8 +19,7 @@ use crate::verdict::RecoveryOutcome;
 use crate::view::ClusterView;
 use crate::view::delivery_times::MessageClass;
 use crate::view::health::format_node_set;
-use whitewater_check::finding::{Fact, Finding};
-use whitewater_check::property::Property;
+use whitewater_check::finding::Finding;
 use whitewater_check::types::{Index, Nanos, NodeId};
 use whitewater_scenario::text::{format_duration, nodes_in_mask};
 
@@ -107,7 +106,7 @@ impl Recovery {
             self.control.describe_failure().unwrap_or_default(),
             self.describe_silent_follower(view).unwrap_or_default()
         );
-        Finding { property: Property::Progress, at, facts: vec![Fact::new(at, text)] }
+        Finding::of_stall(Stall::Recovery, at, text)
     }
 
     /// Names the remedy for a design like etcd's, whose leader learns of a later term only from vote requests.

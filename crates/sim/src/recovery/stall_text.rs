@@ -1,26 +1,8 @@
-//! Reads the text of a stall.
-//!
-//! A [`Finding`] and the files that store it have only that text. No other module parses it.
+//! Reads the text of a stall, which is all that capsules and reports store.
 
 use crate::record::decoded::RequestId;
 use crate::recovery::stall::Stall;
 use whitewater_check::finding::Finding;
-
-/// The failures of the capacity check.
-const CAPACITY_STALLS: [Stall; 4] =
-    [Stall::Capacity, Stall::RepeatedData, Stall::EndlessSnapshots, Stall::BlockedBySlowNode];
-
-/// The failures of the probes.
-const PROBE_STALLS: [Stall; 8] = [
-    Stall::Joint,
-    Stall::Change,
-    Stall::Transfer,
-    Stall::Read,
-    Stall::CatchUp,
-    Stall::LostRequest,
-    Stall::UnstableLeader,
-    Stall::StarvedRead,
-];
 
 pub(super) const FAILED_FILTER_CONTROL: &str = "no standing message filter or `drift` excuses that";
 
@@ -29,7 +11,8 @@ pub(super) const FAILED_TIMING_CONTROL: &str = "bad timing does not excuse that"
 /// Returns true if `found` is the stall that an earlier run has saved. An edit of the system changes its numbers, and
 /// another release may change its words.
 pub(super) fn is_same_stall(saved: &Finding, found: &Finding) -> bool {
-    let (Some(saved_fact), Some(fact)) = (saved.facts.first(), found.facts.first()) else { return true };
+    let saved_fact = saved.facts.first().filter(|fact| !fact.text.is_empty());
+    let Some((saved_fact, fact)) = saved_fact.zip(found.facts.first()) else { return true };
     let without_numbers = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "");
     // A control run repeats its stage at the step at which the usual run begins the next one.
     let controls =
@@ -41,27 +24,17 @@ pub(super) fn is_same_stall(saved: &Finding, found: &Finding) -> bool {
 /// The heading of a failed capacity check, if `text` describes one.
 #[must_use]
 pub fn capacity_heading(text: &str) -> Option<&'static str> {
-    CAPACITY_STALLS.iter().map(|stall| stall.title()).find(|title| text.starts_with(title))
+    Stall::CAPACITY.iter().map(|stall| stall.title()).find(|title| text.starts_with(title))
 }
 
 /// Returns true if the reason for a partly checked recovery is only the title of a probe that was omitted or undecided.
 #[must_use]
 pub fn names_probe(reason: &str) -> bool {
-    PROBE_STALLS.iter().any(|stall| stall.title() == reason)
+    Stall::PROBES.iter().any(|stall| stall.title() == reason)
 }
 
 /// Returns true if `request` is the subject of a [`Stall::LostRequest`] or [`Stall::StarvedRead`].
 #[must_use]
 pub fn is_stalled_request(finding: &Finding, request: RequestId) -> bool {
     finding.facts.iter().any(|fact| fact.text.contains(&format!(" {request},")))
-}
-
-impl Stall {
-    /// Determines the kind of a liveness violation from the start of its text.
-    #[must_use]
-    pub fn from_finding(finding: &Finding) -> Self {
-        let text = finding.facts.first().map_or("", |detail| &detail.text);
-        let mut stall_kinds = PROBE_STALLS.into_iter().chain(CAPACITY_STALLS);
-        stall_kinds.find(|kind| text.starts_with(kind.title())).unwrap_or(Self::Recovery)
-    }
 }

@@ -4,7 +4,7 @@ use crate::environment::node_messages::MAX_MESSAGES_IN_FLIGHT;
 use crate::environment::{Environment, MAX_STORED_LOG_ENTRIES};
 use crate::monitors::message_storm::{are_most_entries_in_messages, describe_message_storm};
 use crate::run::{MAX_EVENTS, Settings};
-use crate::verdict::kind::SIMULATOR_LIMIT;
+use crate::verdict::{EarlyEnd, ExpectationResult};
 
 /// A run is aborted after `BASE_EVENT_BUDGET` events, plus one event per 2^`LOG2_NANOS_PER_EXTRA_EVENT`
 /// nanoseconds of virtual time, or about 16 million per second. For comparison, three nodes at full
@@ -41,17 +41,23 @@ fn blocked_message_count(environment: &Environment) -> usize {
 }
 
 /// Describes the first limit that the run has exceeded, if any, as a storm or as a limit of the simulator.
-pub(super) fn describe_resource_limit(environment: &Environment, settings: &Settings) -> Option<String> {
+pub(super) fn describe_resource_limit(
+    environment: &Environment,
+    settings: &Settings,
+) -> Option<ExpectationResult> {
     let Environment { counters, messages, clients, now, .. } = environment;
     let (event_count, millis) = (counters.event_count, now / 1_000_000);
     let paused_inboxes =
         environment.processes.iter().filter(|process| process.is_paused).map(|process| process.inbox.len());
-    let storm = |description: String| describe_message_storm(environment, &description);
+    let storm = |description: String| {
+        EarlyEnd::MessageStorm.result(&describe_message_storm(environment, &description))
+    };
+    let limit = |description: String| EarlyEnd::SimulatorLimit.result(&description);
     Some(if event_count >= settings.max_events.min(MAX_EVENTS) {
-        format!(
-            "{SIMULATOR_LIMIT}: {event_count} events, after {millis} ms of virtual time; shorten `run_for` or \
+        limit(format!(
+            "{event_count} events, after {millis} ms of virtual time; shorten `run_for` or \
              reduce the load"
-        )
+        ))
     } else if event_count >= event_limit(environment, settings) {
         let description = format!("{event_count} events within {millis} ms");
         // Either timers or messages can exhaust the event budget. A high message sequence number
@@ -59,25 +65,25 @@ pub(super) fn describe_resource_limit(environment: &Environment, settings: &Sett
         let storm_messages_per_link = event_count / (environment.processes.len() as u64).pow(2) / 2;
         let is_storm =
             messages.used_values().any(|message| u64::from(message.sequence) > storm_messages_per_link);
-        if is_storm { storm(description) } else { description }
+        if is_storm { storm(description) } else { EarlyEnd::EventStorm.result(&description) }
     } else if !holds_too_much(environment) {
         return None;
     } else if clients.pending_operation_count() > MAX_PENDING_CLIENT_OPERATIONS {
-        format!(
-            "{SIMULATOR_LIMIT}: more than {MAX_PENDING_CLIENT_OPERATIONS} client operations are pending; \
+        limit(format!(
+            "more than {MAX_PENDING_CLIENT_OPERATIONS} client operations are pending; \
              reduce the load"
-        )
+        ))
     } else if paused_inboxes.sum::<usize>() > MAX_MESSAGES_IN_FLIGHT / 2 {
-        format!(
-            "{SIMULATOR_LIMIT}: more than {} messages wait for paused nodes; shorten the `pause`, or use `crash`",
+        limit(format!(
+            "more than {} messages wait for paused nodes; shorten the `pause`, or use `crash`",
             MAX_MESSAGES_IN_FLIGHT / 2
-        )
+        ))
     } else if blocked_message_count(environment) > MAX_MESSAGES_IN_FLIGHT / 2 {
-        format!(
-            "{SIMULATOR_LIMIT}: more than {} messages wait for a `hold`, `clog` or `stall_disk`; shorten it, or use \
+        limit(format!(
+            "more than {} messages wait for a `hold`, `clog` or `stall_disk`; shorten it, or use \
              `drop` or `crash`",
             MAX_MESSAGES_IN_FLIGHT / 2
-        )
+        ))
     } else if messages.used_slot_count() > MAX_MESSAGES_IN_FLIGHT {
         storm(format!("more than {MAX_MESSAGES_IN_FLIGHT} messages in flight"))
     } else {
@@ -85,7 +91,7 @@ pub(super) fn describe_resource_limit(environment: &Environment, settings: &Sett
         if are_most_entries_in_messages(environment) {
             storm(description)
         } else {
-            format!("{SIMULATOR_LIMIT}: {description}; let the nodes take snapshots, or shorten `run_for`")
+            limit(format!("{description}; let the nodes take snapshots, or shorten `run_for`"))
         }
     })
 }

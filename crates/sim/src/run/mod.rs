@@ -1,6 +1,5 @@
 //! Runs a plan (a scenario resolved for one seed) on a system and returns the run's result.
 
-pub(crate) mod details;
 mod driver;
 mod limits;
 mod outcome;
@@ -13,17 +12,16 @@ use crate::forgetting::Forgetting;
 use crate::interleave::Interleaver;
 use crate::memory::out_of_memory_message;
 use crate::net::payloads::Payloads;
-use crate::record::admin_requests::AdminCounts;
 use crate::record::periods::Periods;
-use crate::record::trace::{Record, TraceRetention};
+use crate::record::trace::TraceRetention;
 use crate::recovery::CheckVariant;
 use crate::recovery::diagnosis::RecoveryReport;
 use crate::replica::{Ability, Limitation, Message, System, Unsupported};
-use crate::run::details::RunDetails;
 use crate::run::driver::{Driver, OutOfMemory};
 use crate::run::outcome::{Ending, build_verdict};
 use crate::run::repeats::OpenQuestions;
 use crate::run::window::{TraceWindow, WindowKeeper};
+use crate::verdict::{EarlyEnd, RunDetails};
 use crate::verdict::{RecoveryOutcome, Verdict};
 use crate::world::World;
 use crate::world::failures::expects_violation;
@@ -33,9 +31,9 @@ use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use whitewater_check::exemptions::{Cause, Exemptions};
+use whitewater_check::exemptions::Exemptions;
 use whitewater_check::internal::departures::Departures;
-use whitewater_check::internal::exercised::{ExercisedChecks, OptionalCheck};
+use whitewater_check::internal::exercised::OptionalCheck;
 use whitewater_check::internal::window::ForgottenHistory;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
@@ -228,18 +226,6 @@ pub trait Runner {
         let _ = exemptions;
     }
 
-    /// The distinct causes of the failures in the last run, including known failures. Empty by default.
-    fn causes(&self) -> Vec<Cause> {
-        Vec::new()
-    }
-
-    /// Which optional checks could run in the last run, because the system supplied the data that they
-    /// need. `None`, the default, means unknown.
-    #[doc(hidden)]
-    fn exercised(&self) -> Option<ExercisedChecks> {
-        None
-    }
-
     /// Makes later runs keep an outline: the trace records of faults, elections and commits.
     #[doc(hidden)]
     fn keep_outlines(&mut self) {}
@@ -251,29 +237,6 @@ pub trait Runner {
     /// Makes later runs keep the digests of only their first [`LIMITED_STEPS`] steps.
     #[doc(hidden)]
     fn limit_ladders(&mut self) {}
-
-    /// Takes the outline of the last run. Empty by default.
-    #[doc(hidden)]
-    fn take_outline(&mut self) -> Vec<Record> {
-        Vec::new()
-    }
-
-    /// Takes everything about the last run that its verdict lacks.
-    #[doc(hidden)]
-    fn take_details(&mut self) -> RunDetails {
-        RunDetails {
-            causes: self.causes(),
-            exercised_checks: self.exercised(),
-            admin_counts: self.orders(),
-            outline: self.take_outline(),
-            ..RunDetails::default()
-        }
-    }
-
-    /// Counts of the administrative requests in the last run. All zero by default.
-    fn orders(&self) -> AdminCounts {
-        AdminCounts::default()
-    }
 
     /// Attaches a watchdog's `monitor`: the runner reports progress to the monitor and stops a run that
     /// is cancelled. The default implementation does neither, so the runner appears hung to a watchdog.
@@ -295,7 +258,6 @@ pub struct Simulation<S: System> {
     keeps_outlines: bool,
     max_ladder_len: usize,
     next_window: Option<TraceWindow>,
-    last_run: RunDetails,
     open_questions: OpenQuestions,
 }
 
@@ -310,7 +272,6 @@ impl<S: System> Simulation<S> {
             keeps_outlines: false,
             max_ladder_len: usize::MAX,
             next_window: None,
-            last_run: RunDetails::default(),
             open_questions: OpenQuestions::default(),
         }
     }
@@ -384,14 +345,6 @@ impl<S: System> Runner for Simulation<S> {
         self.exemptions.clone_from(exemptions);
     }
 
-    fn causes(&self) -> Vec<Cause> {
-        self.last_run.causes.clone()
-    }
-
-    fn exercised(&self) -> Option<ExercisedChecks> {
-        self.last_run.exercised_checks
-    }
-
     fn keep_outlines(&mut self) {
         self.keeps_outlines = true;
     }
@@ -402,18 +355,6 @@ impl<S: System> Runner for Simulation<S> {
 
     fn limit_ladders(&mut self) {
         self.max_ladder_len = LIMITED_STEPS;
-    }
-
-    fn take_outline(&mut self) -> Vec<Record> {
-        std::mem::take(&mut self.last_run.outline)
-    }
-
-    fn take_details(&mut self) -> RunDetails {
-        std::mem::take(&mut self.last_run)
-    }
-
-    fn orders(&self) -> AdminCounts {
-        self.last_run.admin_counts
     }
 
     fn show(&mut self, monitor: Arc<RunMonitor>) {
@@ -461,7 +402,6 @@ impl<S: System> Simulation<S> {
         forgetting: Option<Forgetting>,
         variant: CheckVariant,
     ) -> Result<Verdict, Unsupported> {
-        self.last_run = RunDetails::default();
         // If the scenario expects a violation, report the violation even if it is a known failure.
         let without_known_failures =
             expects_violation(&plan).then(|| self.exemptions.without_known_failures());
@@ -487,7 +427,8 @@ impl<S: System> Simulation<S> {
             // The run ran out of memory while keeping a full trace, and might fit without one. Return an
             // error rather than a failed verdict, so that tracing never changes a run's verdict.
             Ok(Err(OutOfMemory)) if settings.keep == TraceRetention::All => {
-                let reason = out_of_memory_message(&world.environment);
+                let reason =
+                    EarlyEnd::OutOfMemory.result(&out_of_memory_message(&world.environment)).measured;
                 return Err(Unsupported(format!("the run is too long to record: {reason}")));
             }
             Ok(Err(OutOfMemory)) => Ending::OutOfMemory,
@@ -502,15 +443,15 @@ impl<S: System> Simulation<S> {
         let excuse = driver.recovery.as_ref().and_then(|recovery| recovery.excuse.clone());
         let recovery =
             driver.recovery.map_or(RecoveryReport::NOT_REACHED, |recovery| recovery.report(&world.view()));
-        let (verdict, causes) = build_verdict(&mut world, &ending, &recovery, settings, exemptions);
+        let mut verdict = build_verdict(&mut world, &ending, &recovery, settings, exemptions);
         let mut exercised_checks = world.environment.checks.exercised_checks();
         if verdict.settling == RecoveryOutcome::Settled {
             exercised_checks.insert(OptionalCheck::Recovery);
         }
         world.notify_observer_of_end(verdict.stalled.is_some());
-        let verdict = Verdict { trace: world.environment.trace.finish(), ..verdict };
-        self.last_run = RunDetails {
-            causes,
+        verdict.trace = world.environment.trace.finish();
+        verdict.details = RunDetails {
+            causes: verdict.details.causes,
             exercised_checks: Some(exercised_checks),
             departures: Departures::from(world.environment.checks.findings()),
             uncaught_errors: world.environment.counters.uncaught_errors.take(),

@@ -5,12 +5,11 @@ use crate::recovery::diagnosis::RecoveryReport;
 use crate::replica::System;
 use crate::run::Settings;
 use crate::run::limits::describe_resource_limit;
-use crate::verdict::Verdict;
+use crate::verdict::{EarlyEnd, ExpectationResult, RunDetails, Verdict};
 use crate::world::World;
-use crate::world::expectations::unmet_termination_expectation;
 use crate::world::failures::ReportableFailures;
 use crate::world::faults::lifetime;
-use whitewater_check::exemptions::{Cause, Exemptions};
+use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
@@ -28,15 +27,13 @@ fn describe_exceeded_limit<S: System>(
     world: &World<S>,
     ending: &Ending,
     settings: &Settings,
-) -> Option<String> {
+) -> Option<ExpectationResult> {
     let World { environment, monitors, .. } = world;
     if matches!(ending, Ending::OutOfMemory) {
-        return Some(out_of_memory_message(environment));
+        return Some(EarlyEnd::OutOfMemory.result(&out_of_memory_message(environment)));
     }
-    monitors
-        .livelock
-        .diagnosis
-        .clone()
+    let livelock = monitors.livelock.diagnosis.as_ref().map(|details| EarlyEnd::Livelock.result(details));
+    livelock
         .or_else(|| describe_resource_limit(environment, settings))
         .or_else(|| monitors.storm.diagnosis(environment))
 }
@@ -47,7 +44,7 @@ pub(super) fn build_verdict<S: System>(
     recovery: &RecoveryReport,
     settings: &Settings,
     exemptions: &Exemptions,
-) -> (Verdict, Vec<Cause>) {
+) -> Verdict {
     lifetime::conclude_remaining(world);
     world.monitors.livelock.stop_tracing(&mut world.environment);
     if let Some(counts) = recovery.admin_counts {
@@ -73,7 +70,7 @@ pub(super) fn build_verdict<S: System>(
     let measures =
         world.environment.metrics.results(&world.plan, world.environment.action_reports.is_complete);
     let ReportableFailures { violation, liveness_violation: stalled, mut expectations, causes } =
-        world.collect_failures(panic_finding, exceeded_limit.is_none(), &&measures, recovery, exemptions);
+        world.collect_failures(panic_finding, exceeded_limit.is_none(), &measures, recovery, exemptions);
     // Report an inconclusive linearizability search only if the run has not failed otherwise, and
     // the search was not caused by a Log Order violation that is a known failure.
     let has_log_order_violation = causes.iter().any(|cause| cause.property() == Property::LogOrder);
@@ -81,14 +78,14 @@ pub(super) fn build_verdict<S: System>(
         || exceeded_limit.is_some()
         || expectations.iter().any(|expectation| !expectation.held && !expectation.over_seeds);
     expectations.extend(linearizability_result.filter(|result| result.held || !has_failed));
-    expectations.extend(exceeded_limit.map(unmet_termination_expectation));
+    expectations.extend(exceeded_limit);
     let environment = &world.environment;
     let findings = environment.checks.findings();
     let is_property_unchecked = |property: &Property| {
         let needs_observation = !matches!(property, Property::Progress | Property::Panicked);
         needs_observation && !environment.checks.was_checked(*property)
     };
-    let verdict = Verdict {
+    Verdict {
         scenario: world.plan.name.clone(),
         seed: world.plan.seed,
         system: world.systems.for_node(NodeId(0)).title().unwrap_or_else(|| world.plan.system.name.clone()),
@@ -114,6 +111,6 @@ pub(super) fn build_verdict<S: System>(
         drawn: std::mem::take(&mut world.plan.drawn),
         story: world.environment.action_log.take(),
         trace: Vec::new(),
-    };
-    (verdict, causes)
+        details: RunDetails { causes, ..RunDetails::default() },
+    }
 }

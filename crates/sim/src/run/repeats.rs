@@ -9,9 +9,7 @@ use crate::recovery::{CheckVariant, may_keep_nodes_down};
 use crate::replica::{System, Unsupported};
 use crate::run::window::TraceWindow;
 use crate::run::{Settings, Simulation};
-use crate::verdict::measured::{EarlyEnd, unexpected_stall, unmet_cause};
-use crate::verdict::{ExpectationResult, Outcome, RecoveryOutcome, Verdict};
-use crate::world::expectations::claim_key;
+use crate::verdict::{ExpectationKey, ExpectationResult, Outcome, RecoveryOutcome, Verdict, unmet_cause};
 use crate::world::scene::RunObserver;
 use whitewater_check::exemptions::Cause;
 use whitewater_check::property::Property;
@@ -21,7 +19,7 @@ use whitewater_scenario::plan::{Claim, Plan, Quantifier};
 #[derive(Debug, Default)]
 pub(super) struct OpenQuestions {
     /// The keys of the expectations that were still open when the check kept nodes down.
-    pub(super) expectations: Vec<String>,
+    pub(super) expectations: Vec<ExpectationKey>,
     /// The control run that an excuse needs.
     pub(super) control: Option<CheckVariant>,
 }
@@ -56,11 +54,9 @@ impl<S: System> Simulation<S> {
             if is_trial { (unrecorded(settings), None) } else { (*settings, window) };
         let mut verdict =
             self.run_once(plan.clone(), &first_settings, None, first_window, CheckVariant::Usual)?;
-        let details = std::mem::take(&mut self.last_run);
         let answers = self.answer(&plan, &unrecorded(settings), &verdict)?;
-        self.last_run = details;
         let keys = Vec::from_iter(
-            plan.expect.iter().filter(|_| !answers.results.is_empty()).map(|claim| claim_key(claim)),
+            plan.expect.iter().filter(|_| !answers.results.is_empty()).map(ExpectationKey::of),
         );
         if is_trial || answers.variant != CheckVariant::Usual {
             drop(verdict);
@@ -72,9 +68,9 @@ impl<S: System> Simulation<S> {
                 .expected
                 .sort_by_key(|result| keys.iter().position(|key| *key == result.what).unwrap_or(keys.len()));
         }
-        self.last_run.causes.extend(answers.causes);
-        self.last_run.causes.sort();
-        self.last_run.causes.dedup();
+        verdict.details.causes.extend(answers.causes);
+        verdict.details.causes.sort();
+        verdict.details.causes.dedup();
         Ok(verdict)
     }
 
@@ -110,7 +106,7 @@ impl<S: System> Simulation<S> {
         let is_of_result = |cause: &Cause| {
             repeated.expected.iter().any(|result| *cause == unmet_cause(&result.what, &plan.name))
         };
-        let causes = Vec::from_iter(self.last_run.causes.drain(..).filter(is_of_result));
+        let causes = Vec::from_iter(repeated.details.causes.drain(..).filter(is_of_result));
         Ok(Answers { variant: CheckVariant::Usual, results: repeated.expected, causes })
     }
 }
@@ -121,7 +117,7 @@ fn has_failed_by_itself(verdict: &Verdict) -> bool {
 }
 
 fn has_stalled_or_ended_early(verdict: &Verdict) -> bool {
-    unexpected_stall(verdict).is_some() || EarlyEnd::of_run(verdict).is_some()
+    verdict.unexpected_stall().is_some() || verdict.early_end().is_some()
 }
 
 /// Returns false for most plans, which then need neither a copy nor a trial.

@@ -1,15 +1,10 @@
 //! Evaluates each expectation at the end of a run.
 
-pub use crate::verdict::{RECOVERY_EXPECTATION_KEY, RECOVERY_SKIPPED_KEY, SEARCH_FINISHES_KEY};
-pub use whitewater_scenario::text::format_duration;
-
-use crate::measures::bounds::{bound_key, check_measure_bound, has_value_beyond};
+use crate::measures::bounds::{check_measure_bound, has_value_beyond};
 use crate::measures::pooled_bounds;
 use crate::recovery::diagnosis::RecoveryReport;
 use crate::replica::System;
-use crate::verdict::ExpectationResult;
-use crate::verdict::kind::ExpectationKind;
-use crate::verdict::measured::{LATE_COMMITS_SUFFIX, actual_values};
+use crate::verdict::{ExpectationKey, ExpectationKind, ExpectationResult, Remark};
 use crate::world::World;
 use crate::world::failures::expects_violation;
 use crate::world::watch::{Settlement, WatchedExpectation};
@@ -17,20 +12,7 @@ use whitewater_check::property::Property;
 use whitewater_scenario::measure::Measurements;
 use whitewater_scenario::plan::{Claim, Quantifier};
 use whitewater_scenario::predicate::Condition;
-
-/// The key of the results of this expectation.
-#[must_use]
-pub fn claim_key(claim: &Claim) -> String {
-    match claim {
-        Claim::Violates(property) => ExpectationKind::Violation(property.name()).to_string(),
-        Claim::LeaderWithin(time) => ExpectationKind::LeaderWithin(&format_duration(*time)).to_string(),
-        Claim::CommittedAtLeast(count) => ExpectationKind::CommittedAtLeast(&count.to_string()).to_string(),
-        Claim::Condition(quantifier, condition) => {
-            ExpectationKind::Condition(*quantifier, &condition.to_string()).to_string()
-        }
-        Claim::Bound(bound) => bound_key(*bound),
-    }
-}
+use whitewater_scenario::text::format_duration;
 
 impl<S: System> World<S> {
     /// Evaluates the plan's expectations and two built-in ones: that every timeline action ran (only if
@@ -69,15 +51,13 @@ impl<S: System> World<S> {
         let mut results: Vec<ExpectationResult> =
             indexed_results.into_iter().map(|(_, result)| result).collect();
         results.extend_from_slice(&self.monitors.capacity.results);
-        results.extend(recovery.skip_reason.clone().map(|reason| ExpectationResult {
-            held: true,
-            ..unmet_expectation(ExpectationKind::RecoverySkipped, reason)
-        }));
-        let skipped_check_text = recovery.skipped_check.map(str::to_owned);
-        results.extend(skipped_check_text.map(|reason| ExpectationResult {
-            held: true,
-            ..unmet_expectation(ExpectationKind::ProbeOmitted, reason)
-        }));
+        let omissions = [
+            (ExpectationKind::RecoverySkipped, recovery.skip_reason.as_deref()),
+            (ExpectationKind::ProbeOmitted, recovery.skipped_check),
+        ];
+        for (kind, reason) in omissions {
+            results.extend(reason.map(|reason| ExpectationResult::new(kind, true, reason.to_owned())));
+        }
         // A violation ends the run early, so the timeline and recovery had no chance to complete.
         if violated_property.is_some() || expects_violation(&self.plan) {
             return results;
@@ -85,14 +65,18 @@ impl<S: System> World<S> {
         let unexecuted_actions = self.timeline.describe_actions_not_run(&self.plan);
         // If the run hit a resource limit, report only the limit, not the actions that never ran.
         if ended_normally && !unexecuted_actions.is_empty() {
-            results.push(unmet_expectation(ExpectationKind::TimelineRuns, unexecuted_actions.join("; ")));
+            results.push(ExpectationResult::new(
+                ExpectationKind::TimelineRuns,
+                false,
+                unexecuted_actions.join("; "),
+            ));
         }
         if let Some(stall) = stall {
             results.extend(
                 stall
                     .facts
                     .into_iter()
-                    .map(|detail| unmet_expectation(ExpectationKind::Recovery, detail.text)),
+                    .map(|detail| ExpectationResult::new(ExpectationKind::Recovery, false, detail.text)),
             );
         }
         results
@@ -100,8 +84,9 @@ impl<S: System> World<S> {
 
     /// Makes the run fail for each bound of which it has a value beyond the limit.
     pub(crate) fn enforce_limits(&self, results: &mut [ExpectationResult], measurements: &Measurements) {
-        for key in
-            pooled_bounds(&self.plan).filter(|bound| has_value_beyond(*bound, measurements)).map(bound_key)
+        for key in pooled_bounds(&self.plan)
+            .filter(|bound| has_value_beyond(*bound, measurements))
+            .map(ExpectationKey::from)
         {
             for result in results.iter_mut().filter(|result| !result.held && result.what == key) {
                 result.over_seeds = false;
@@ -140,12 +125,8 @@ impl<S: System> World<S> {
         recovery: &RecoveryReport,
     ) -> Option<ExpectationResult> {
         let counters = &self.environment.counters;
-        let make_result = |passed: bool, kind: ExpectationKind<'_>, measured: String| ExpectationResult {
-            what: kind.to_string(),
-            measured,
-            held: passed,
-            over_seeds: false,
-        };
+        let make_result =
+            |held, measured| ExpectationResult::new(ExpectationKey::of(expectation), held, measured);
         Some(match expectation {
             Claim::Violates(property) => {
                 let violated_properties = self.violated_properties(recovery);
@@ -155,12 +136,12 @@ impl<S: System> World<S> {
                     true => "the system waives it",
                     false => reported_property.map_or("no property was violated", |property| property.name()),
                 };
-                make_result(passed, ExpectationKind::Violation(property.name()), measured.to_owned())
+                make_result(passed, measured.to_owned())
             }
             Claim::LeaderWithin(time_limit) => {
                 let passed = counters.first_election_at.is_some_and(|time| time <= *time_limit);
                 let measured = counters.first_election_at.map_or("no leader".to_owned(), format_duration);
-                make_result(passed, ExpectationKind::LeaderWithin(&format_duration(*time_limit)), measured)
+                make_result(passed, measured)
             }
             Claim::CommittedAtLeast(min_commits) => {
                 let total = self.environment.clients.committed_request_count;
@@ -171,16 +152,12 @@ impl<S: System> World<S> {
                     Settlement::Done(commits) => commits,
                     Settlement::NeedsRepeat => return None,
                 };
-                let measured = if in_time < *min_commits && commits >= *min_commits {
-                    format!("{commits}, but only {in_time}{LATE_COMMITS_SUFFIX}")
+                if in_time < *min_commits && commits >= *min_commits {
+                    let measured = format!("{commits}, but only {in_time} before the recovery check");
+                    ExpectationResult { remark: Some(Remark::MetLate), ..make_result(true, measured) }
                 } else {
-                    commits.to_string()
-                };
-                make_result(
-                    commits >= *min_commits,
-                    ExpectationKind::CommittedAtLeast(&min_commits.to_string()),
-                    measured,
-                )
+                    make_result(commits >= *min_commits, commits.to_string())
+                }
             }
             // The monitor has evaluated those at the end of `run_for`.
             Claim::Bound(bound) if bound.measure.needs_capacity() => return None,
@@ -201,7 +178,7 @@ impl<S: System> World<S> {
                 let result = self.evaluate_condition(expectation);
                 if let Some(period) = deadline.and_then(|deadline| deadline.period()).filter(|_| !result.held)
                 {
-                    self.environment.action_reports.missed_deadlines.push((result.what.clone(), period));
+                    self.environment.action_reports.missed_deadlines.push((result.what.to_string(), period));
                 }
                 self.expectation_watcher.expectations[position].result_before_recovery = Some(result);
             }
@@ -210,7 +187,7 @@ impl<S: System> World<S> {
     }
 
     /// The keys of the expectations that only a repetition of the run can settle.
-    pub(crate) fn unsettled_expectations(&self) -> Vec<String> {
+    pub(crate) fn unsettled_expectations(&self) -> Vec<ExpectationKey> {
         let Some(recovery) =
             self.recovery.filter(|_| self.expectation_watcher.settlement == Settlement::NeedsRepeat)
         else {
@@ -221,7 +198,7 @@ impl<S: System> World<S> {
             |expectation| matches!(expectation, Claim::CommittedAtLeast(min) if *min > recovery.earlier_commits),
         );
         let claims = conditions.map(|it| Claim::Condition(it.quantifier, it.condition.clone()));
-        claims.chain(counts.cloned()).map(|claim| claim_key(&claim)).collect()
+        claims.chain(counts.cloned()).map(|claim| ExpectationKey::of(&claim)).collect()
     }
 
     /// Saves the results that depend on the final state, before the last probes change the cluster.
@@ -252,7 +229,7 @@ impl<S: System> World<S> {
                 && !result.held
                 && before_recovery.is_some_and(|earlier_result| earlier_result.held)
         }) {
-            let actual_values = actual_values(&result);
+            let actual_values = result.actual_values();
             let crash_text = recovery
                 .crashed_leader
                 .map(|(node, time)| format!(", which crashed leader {node} at {}", format_duration(time)));
@@ -307,16 +284,11 @@ impl<S: System> World<S> {
         // In a randomized scenario, a `sometimes` condition needs to hold for only one seed, so it is
         // evaluated over the whole campaign.
         let over_seeds = self.plan.free && *quantifier == Quantifier::Sometimes;
-        let key = ExpectationKind::Condition(*quantifier, &condition.to_string()).to_string();
-        ExpectationResult { what: key, measured, held: passed, over_seeds }
+        let is_late = passed && expectation.is_overdue && expectation.deadline.is_none();
+        ExpectationResult {
+            over_seeds,
+            remark: is_late.then_some(Remark::MetLate),
+            ..ExpectationResult::new(ExpectationKey::of_condition(*quantifier, condition), passed, measured)
+        }
     }
-}
-
-/// Builds the result for a run that did not terminate, with `reason` as the measured text.
-pub(crate) fn unmet_termination_expectation(reason: String) -> ExpectationResult {
-    unmet_expectation(ExpectationKind::Termination, reason)
-}
-
-fn unmet_expectation(kind: ExpectationKind<'_>, measured: String) -> ExpectationResult {
-    ExpectationResult { what: kind.to_string(), measured, held: false, over_seeds: false }
 }

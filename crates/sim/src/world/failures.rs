@@ -5,9 +5,7 @@
 
 use crate::recovery::diagnosis::{RecoveryReport, StallReport};
 use crate::replica::System;
-use crate::verdict::ExpectationResult;
-use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
-use crate::verdict::measured::{KNOWN_FAILURE_SUFFIX, unmet_cause};
+use crate::verdict::{ExpectationKind, ExpectationResult, Remark, unmet_cause};
 use crate::world::World;
 use std::ops::BitOr;
 use whitewater_check::exemptions::{Cause, Exemptions};
@@ -72,10 +70,7 @@ impl<S: System> World<S> {
         for result in expectations.iter_mut().filter(|result| !result.over_seeds) {
             if let ExpectationKind::Violation(property) = result.kind() {
                 // A waived property is not checked, so an expectation that it is violated cannot be met.
-                if property
-                    .parse()
-                    .is_ok_and(|property| exemptions.waives(property) && !S::waives().contains(&property))
-                {
+                if exemptions.waives(property) && !S::waives().contains(&property) {
                     (result.held, result.measured) = (false, "it is waived".to_owned());
                 }
             } else if !result.held {
@@ -83,13 +78,16 @@ impl<S: System> World<S> {
                 // Only an unmet `never` or `always` expectation is still a failure of its own.
                 let is_invariant = matches!(
                     result.kind(),
-                    ExpectationKind::Condition(Quantifier::Never | Quantifier::Always, _)
+                    ExpectationKind::Condition(Quantifier::Never | Quantifier::Always)
                 );
                 result.held = match stopped_by_failure && !is_invariant {
                     true => violation.is_none() && reported_stall.is_none(),
                     false => !record_cause(unmet_cause(&result.what, &self.plan.name)),
                 };
-                result.measured += if result.held { KNOWN_FAILURE_SUFFIX } else { "" };
+                if result.held {
+                    result.measured += " (known failure)";
+                    result.remark = Some(Remark::KnownFailure);
+                }
             }
         }
         // A bound is also judged over all runs, where no known failure applies, so it gets no cause.

@@ -2,8 +2,7 @@
 //! operations, as a slow and independent cross-check of the incremental checks made during the run.
 
 use crate::replica::System;
-use crate::verdict::ExpectationResult;
-use crate::verdict::kind::ExpectationKind;
+use crate::verdict::{ExpectationKind, ExpectationResult};
 use crate::world::World;
 use whitewater_check::history::{History, OperationRecord};
 use whitewater_check::linearize::HistoryVerdict;
@@ -64,12 +63,7 @@ fn search_outcome_to_result(
             return Err(details);
         }
     };
-    Ok(ExpectationResult {
-        what: ExpectationKind::SearchFinishes.to_string(),
-        measured,
-        held: passed,
-        over_seeds: false,
-    })
+    Ok(ExpectationResult::new(ExpectationKind::SearchFinishes, passed, measured))
 }
 
 /// Describes a client operation, and its response if there was one, for a violation report.

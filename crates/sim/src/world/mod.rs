@@ -27,7 +27,7 @@ macro_rules! view {
 pub(crate) mod action_logging;
 pub(crate) mod admin_requests;
 mod controls;
-pub mod expectations;
+mod expectations;
 pub(crate) mod failures;
 pub(crate) mod faults;
 pub(crate) mod linearizability;

@@ -36,7 +36,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
                 require!(record.time == *due, "a fault of named nodes is late", "entry {}", record.a);
             }
         }
-        let report = &run.details.periods.actions.timeline[index];
+        let report = &run.verdict.details.periods.actions.timeline[index];
         // The trace does not tell which of several events of one instant made a change.
         let is_simultaneous = |logged: &TimelineEntry| {
             [0, logged.lasts.unwrap_or(0)].map(|duration| time_of(logged) + duration).contains(&record.time)

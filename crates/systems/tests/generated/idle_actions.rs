@@ -25,7 +25,7 @@ fn behaviour(trace: &[Record]) -> impl Iterator<Item = (u64, u8, RecordKind)> {
 }
 
 pub(crate) fn check(run: &Run) -> Result<(), Finding> {
-    let reports = &run.details.periods.actions;
+    let reports = &run.verdict.details.periods.actions;
     // A lost request still takes a session number from later clients, and the service derives each command's size from that.
     let sizes_follow_sessions = run.plan.system.name == "whitewater-service" && !run.plan.clients.is_empty();
     // Other entries may depend on an entry's ID, its names, or the time at which it ran.

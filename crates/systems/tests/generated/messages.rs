@@ -71,7 +71,7 @@ pub(crate) fn check_waiting_deliveries(run: &Run) -> Result<(), Finding> {
         let (Action::Deliver(selector) | Action::DeliverCopy(selector)) = &entry.act else {
             continue;
         };
-        let Some(since) = run.details.periods.actions.timeline[index].waited_since else { continue };
+        let Some(since) = run.verdict.details.periods.actions.timeline[index].waited_since else { continue };
         if !has_fixed_ends(selector)
             || run.names_of(index).is_some()
             || matches!(selector.nth, Nth::Only(2..) | Nth::From(2..))
@@ -104,7 +104,7 @@ pub(crate) fn check_triggers(run: &Run) -> Result<(), Finding> {
         let Some(MessageTrigger { stage, selector, .. }) = entry.due.message() else {
             continue;
         };
-        let report = &run.details.periods.actions.timeline[index];
+        let report = &run.verdict.details.periods.actions.timeline[index];
         let fired = report.fired_on.map(|sighting| (sighting.time, sighting.message));
         if let Some(time) = report.waited_since.or(ran_at(records, index)) {
             let due = fired.zip(entry.due.awaited()).map(|((time, _), (_, delay))| time + delay.max(1));
@@ -222,7 +222,7 @@ fn check_reply_counts(run: &Run, filters: &[Fault]) -> Result<(), Finding> {
             Nth::From(nth) => *number >= nth,
         };
         let count = (1..=times.len() as u32).filter(is_selected).count() as u64;
-        let report = &run.details.periods.actions.timeline[index];
+        let report = &run.verdict.details.periods.actions.timeline[index];
         require!(
             report.message_count == Some(count),
             "the output miscounts replies",

@@ -63,7 +63,7 @@ pub(crate) fn logged_actions(run: &Run) -> Vec<(&TimelineEntry, Option<usize>)> 
                 |entry: &TimelineEntry| entry.lasts.map_or(Nanos::MAX, |duration| record.time + duration);
             end(logged).min(run.plan.run_for) == end(entry).min(run.plan.run_for)
         };
-        let nodes = Target::Nodes(run.details.periods.actions.timeline[index].nodes);
+        let nodes = Target::Nodes(run.verdict.details.periods.actions.timeline[index].nodes);
         let kind = |action| {
             effect_of(action).map(|effect| match effect {
                 Effect::Filter(selector, interference) => Err((selector.kind, selector.nth, interference)),
@@ -121,7 +121,7 @@ pub(crate) fn faults_of(run: &Run) -> Vec<Fault> {
 /// When the recovery check ended all standing filters and drifts. A run in which it did is shown only if it fails.
 fn control_start(run: &Run) -> Option<Nanos> {
     run.verdict.failures().next()?;
-    let ends = run.details.periods.actions.timeline.iter().flat_map(|report| &report.cut_short);
+    let ends = run.verdict.details.periods.actions.timeline.iter().flat_map(|report| &report.cut_short);
     ends.map(|(end, _)| *end).filter(|end| *end > run.plan.run_for).min()
 }
 

@@ -15,7 +15,7 @@ use whitewater_sim::trace::RecordKind;
 pub(crate) fn check(run: &Run) -> Result<(), Finding> {
     let (records, logged) = (run.scenario_records(), logged_actions(run));
     let regions = &run.plan.geography.regions;
-    let reports = &run.details.periods.actions.timeline;
+    let reports = &run.verdict.details.periods.actions.timeline;
     let named = BTreeMap::from_iter(reports.iter().flat_map(|report| report.names.clone()));
     for (position, record) in records.iter().enumerate().filter(|(_, record)| record.what == RecordKind::Act)
     {

@@ -31,7 +31,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         let entry = Entry {
             run,
             action: &run.plan.timeline[index].act,
-            report: &run.details.periods.actions.timeline[index],
+            report: &run.verdict.details.periods.actions.timeline[index],
             time: record.time,
             start: records[..position].iter().rposition(is_earlier).map_or(0, |earlier| earlier + 1),
             position,
@@ -209,7 +209,7 @@ impl Entry<'_> {
             Action::Jump(..) => now(|what| what == ClockRate),
             Action::Drift(..) => ever(|what| what == ClockRate),
             Action::Clog(..) => now(|what| matches!(what, Clogged(_))),
-            Action::Swizzle(_) if self.run.details.periods.actions.is_complete => {
+            Action::Swizzle(_) if self.run.verdict.details.periods.actions.is_complete => {
                 ever(|what| matches!(what, Clogged(_)))
             }
             Action::Isolate(..)

@@ -7,8 +7,9 @@ use whitewater_check::observe::Role;
 use whitewater_check::property::Property;
 use whitewater_scenario::draws::Chance;
 use whitewater_scenario::plan::{Action, Interference};
-use whitewater_sim::internal::{ExpectationKind, HasExpectationKind, UselessLeader};
+use whitewater_sim::internal::UselessLeader;
 use whitewater_sim::trace::RecordKind;
+use whitewater_sim::verdict::ExpectationKind;
 
 pub(crate) fn check(run: &Run) -> Result<(), Finding> {
     for result in run.verdict.unmet() {
@@ -20,7 +21,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         );
     }
     // The other systems, and the timers of the products, depart from figure 2 by design.
-    if let Some((departure, at)) = run.details.departures.iter().next() {
+    if let Some((departure, at)) = run.verdict.details.departures.iter().next() {
         let restart_options = run.plan.actions().flat_map(|action| {
             let Action::RestartWith(_, options) = action else { return Vec::new() };
             options.keys().collect()
@@ -30,7 +31,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         require!(!is_textbook, departure.name(), "{at:?}");
     }
     for failure in run.verdict.failures() {
-        let cause = run.details.causes.iter().find(|cause| cause.property() == failure.property);
+        let cause = run.verdict.details.causes.iter().find(|cause| cause.property() == failure.property);
         let kind = format!("{} ({})", failure.property.name(), cause.map_or("", |cause| cause.text()));
         require!(
             is_outside_fault_model(run, failure.property)
@@ -88,7 +89,7 @@ fn is_known_bug(run: &Run, kind: &str) -> bool {
 
 /// The stalls that an option causes, and that plain Raft would not have.
 fn is_true_stall(run: &Run, kind: &str) -> bool {
-    let useless_leader = run.details.useless_leader;
+    let useless_leader = run.verdict.details.useless_leader;
     let has_option = |option| run.plan.system.options.keys().any(|name| name.ends_with(option));
     let has_standing_drift =
         run.plan.timeline.iter().any(|entry| entry.standing && matches!(entry.act, Action::Drift(..)));

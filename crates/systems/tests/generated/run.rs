@@ -5,7 +5,6 @@ use serde_json::Value;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::plan::{ClientRetries, NodeNames, Plan, TimelineEntry};
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::internal::RunDetails;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::{Record, RecordKind, TraceRetention};
 use whitewater_sim::verdict::Verdict;
@@ -19,7 +18,6 @@ pub(crate) struct Run {
     pub(crate) outage_threshold: Nanos,
     pub(crate) backs_off: bool,
     pub(crate) verdict: Verdict,
-    pub(crate) details: RunDetails,
 }
 
 impl Run {
@@ -31,14 +29,13 @@ impl Run {
             Settings { keep, story: true, history: true, max_events: MAX_EVENTS, ..Settings::default() };
         let mut runner = runner_for(&plan);
         runner.keep_outlines();
-        let verdict = runner.run(plan.clone(), &settings).expect("the system accepts the file");
-        let mut details = runner.take_details();
+        let mut verdict = runner.run(plan.clone(), &settings).expect("the system accepts the file");
         // A run that expects a violation lists no causes, and the oracles tell stalls apart by them.
         if verdict.expects_violation() && verdict.stalled.is_some() {
-            runner
+            let unexpected = runner
                 .run(plan.clone().without_expectations(), &Settings::default())
                 .expect("the system accepts the file");
-            details.causes = runner.causes();
+            verdict.details.causes = unexpected.details.causes;
         }
         Self {
             backs_off: plan.client_retries != ClientRetries::OnTimeout
@@ -46,7 +43,6 @@ impl Run {
             outage_threshold: plan.outage_threshold,
             plan,
             verdict,
-            details,
         }
     }
 

@@ -112,7 +112,8 @@ fn run_transfers(plan: Plan) -> (Verdict, AdminOutcomes, Vec<AdminTraceRecord>) 
         Some((record.time / MS, record.node.0, record.peer.0, AdminEvent::from_record(record)?))
     });
     let admin_events = admin_events.collect();
-    (verdict, simulation.orders().transfers, admin_events)
+    let transfers = verdict.details.admin_counts.transfers;
+    (verdict, transfers, admin_events)
 }
 
 fn plan_with_actions(actions: &[(u64, Action)]) -> Plan {

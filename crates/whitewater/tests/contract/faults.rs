@@ -12,11 +12,10 @@ use whitewater_scenario::plan::{Action, Claim, Direction, LinkPlan, Plan, Target
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::contract_types::Timer;
 use whitewater_sim::effects::Effects;
-use whitewater_sim::internal::EarlyEnd;
 use whitewater_sim::replica::Event;
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::{DiskState, RecordKind, TraceRetention};
-use whitewater_sim::verdict::{Outcome, RecoveryOutcome, Verdict};
+use whitewater_sim::verdict::{EarlyEnd, ExpectationResult, Outcome, RecoveryOutcome, Verdict};
 
 fn run_with_fault(script: NodeScript, start_ms: u64, fault: Action, duration_ms: u64) -> Verdict {
     run_with_durations(&mut Simulation::new(), script, &[(start_ms, fault, Some(duration_ms))])
@@ -347,7 +346,7 @@ fn control_run_that_does_not_terminate_excuses_nothing() {
     // The scripted messages carry a term that no node has stored.
     let settings = Settings { checks: false, ..Settings::default() };
     let verdict = Simulation::<ScriptedSystem>::new().run(plan, &settings).unwrap();
-    assert_eq!(EarlyEnd::of_run(&verdict), Some(EarlyEnd::Livelock), "{verdict:?}");
+    assert_eq!(verdict.early_end(), Some(EarlyEnd::Livelock), "{verdict:?}");
 }
 
 #[test]
@@ -375,7 +374,10 @@ fn message_storm_and_livelock_abort_the_run() {
     let expected_reason = "livelock: virtual time stayed at 0.0ms for more than 100000 steps; in 500 of the last 1000 \
          steps, n2 receives a message from n1";
     assert_eq!(abort_reason, expected_reason);
-    assert_eq!(EarlyEnd::from_text(&abort_reason).heading(), Some("livelock"));
+    assert_eq!(
+        ExpectationResult::from_stored("comes to an end", false, abort_reason).early_end(),
+        Some(EarlyEnd::Livelock)
+    );
 }
 
 /// n1 sends 60,000 messages, and n2 replies to each.

@@ -218,7 +218,7 @@ fn assert_recovers(bug_name: &str, timeline: &[&str]) -> Verdict {
 fn assert_stalls(verdict: &Verdict, stall_kind: Stall, expected_detail: &str) {
     let stall = verdict.stalled.as_ref().expect("the run stalls");
     assert!(stall.facts[0].text.contains(expected_detail), "{stall:?}");
-    assert_eq!((Stall::from_finding(stall), verdict.outcome()), (stall_kind, Outcome::Unmet));
+    assert_eq!((stall.stall(), verdict.outcome()), (Some(stall_kind), Outcome::Unmet));
 }
 
 /// The voter and learner bitmasks of each membership change that completed in the run.

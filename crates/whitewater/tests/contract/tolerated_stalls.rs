@@ -161,7 +161,9 @@ fn run_buggy_system(options: &[(&str, u64)], faults: &[&str]) -> (Verdict, Optio
         .extend([("members", 3)].iter().chain(options).map(|(name, value)| ((*name).to_owned(), *value)));
     let mut simulation = Simulation::<BuggySystem>::new();
     let verdict = simulation.run(plan, &Settings { checks: false, ..Settings::default() });
-    (verdict.expect("the plan is supported"), simulation.take_details().excuse)
+    let verdict = verdict.expect("the plan is supported");
+    let excuse = verdict.details.excuse.clone();
+    (verdict, excuse)
 }
 
 #[track_caller]

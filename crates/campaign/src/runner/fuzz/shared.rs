@@ -18,8 +18,8 @@ use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, Thread};
-use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::run::RunMonitor;
+use whitewater_sim::verdict::ExpectationKind;
 
 /// The state that all threads share.
 pub(super) struct SharedState {

@@ -4,7 +4,7 @@ use crate::recording::Moment;
 use crate::why::explainer::Explainer;
 use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
-use whitewater_sim::internal::EarlyEnd;
+use whitewater_sim::verdict::EarlyEnd;
 
 /// A duration, in multiples of the minimum election timeout. A leadership transfer that takes
 /// longer counts as stuck, and a leader that lasts longer counts as stable.
@@ -40,6 +40,6 @@ impl Explainer<'_> {
     }
 
     pub(super) fn is_storm(&self) -> bool {
-        EarlyEnd::of_run(self.verdict) == Some(EarlyEnd::MessageStorm)
+        self.verdict.early_end() == Some(EarlyEnd::MessageStorm)
     }
 }

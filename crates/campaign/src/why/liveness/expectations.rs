@@ -18,8 +18,8 @@ use whitewater_check::types::Nanos;
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::Quantifier;
 use whitewater_sim::decoded::{LinkState, TraceEvent};
-use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
+use whitewater_sim::verdict::ExpectationKind;
 
 /// The maximum number of faults and elections that an explanation shows for one range of the trace.
 const MAX_SHOWN_EVENTS: usize = 8;
@@ -39,7 +39,7 @@ impl Explainer<'_> {
                     self.recording.periods.actions.missed_deadline(&unmet_expectation.what)
                 {
                     self.show_period(&period, || "the deadline counts from here".to_owned())
-                } else if matches!(kind, ExpectationKind::LeaderWithin(_)) {
+                } else if matches!(kind, ExpectationKind::LeaderWithin) {
                     has_start(self.recording) && self.show_late_first_election()
                 } else {
                     measure_behind(kind).is_some_and(|measure| self.show_longest(measure))
@@ -49,7 +49,7 @@ impl Explainer<'_> {
                 self.show_run_overview();
             }
             // A window has only a part of the messages.
-            if matches!(kind, ExpectationKind::Percentile(measure, _) if is_about_traffic(measure))
+            if matches!(kind, ExpectationKind::Percentile(measure) if is_about_traffic(measure))
                 && self.recording.omitted.is_none()
             {
                 let end_pos = self.measurement_end_pos();

@@ -39,8 +39,7 @@ impl Explainer<'_> {
             format!("; the simulator has restarted {}", join_list(restarted_nodes))
         };
         // Each stage of the recovery check has a time limit of its own.
-        let stall =
-            self.verdict.stalled.as_ref().filter(|stall| Stall::from_finding(stall) == Stall::Recovery);
+        let stall = self.verdict.stalled.as_ref().filter(|stall| stall.stall() == Some(Stall::Recovery));
         let clock = stall.filter(|stall| stall.at.time > time).map_or_else(String::new, |stall| {
             format!("; the time limit counts from {}", format_millis(stall.at.time))
         });

@@ -29,7 +29,7 @@ impl Explainer<'_> {
         self.report_lasting_faults(since_pos, last_time_point);
         self.node_ids().for_each(|node| _ = self.check_configuration(node, last_time_point));
         if let Some(stall) =
-            self.verdict.stalled.as_ref().filter(|stall| Stall::from_finding(stall) != Stall::Recovery)
+            self.verdict.stalled.as_ref().filter(|stall| stall.stall() != Some(Stall::Recovery))
         {
             self.failing_nodes |= stall.at.node.bit();
         }

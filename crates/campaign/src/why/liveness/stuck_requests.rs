@@ -23,7 +23,8 @@ impl Explainer<'_> {
         };
         let since_pos =
             self.recording.trace().records().partition_point(|record| record.time < violation.at.time);
-        match Stall::from_finding(violation) {
+        let stall = violation.stall().unwrap_or(Stall::Recovery);
+        match stall {
             Stall::Joint => self.check_stuck_joint_consensus(violation.at.node, last_time_point),
             Stall::Change => self.check_stuck_membership_change(since_pos, last_time_point),
             Stall::Transfer => self.check_stuck_transfer(since_pos),
@@ -39,16 +40,12 @@ impl Explainer<'_> {
             Stall::Capacity | Stall::RepeatedData | Stall::EndlessSnapshots | Stall::BlockedBySlowNode => {
                 // A broken rule stalls a cluster whatever its capacity, so that is ruled out first.
                 if !self.check_replication_rules(since_pos) {
-                    self.explain_lack_of_capacity(
-                        Stall::from_finding(violation),
-                        violation.at.node,
-                        since_pos,
-                    );
+                    self.explain_lack_of_capacity(stall, violation.at.node, since_pos);
                 }
                 return true;
             }
             Stall::UnstableLeader => self.blame_resignation(since_pos),
-            Stall::Recovery | Stall::CatchUp | _ => {}
+            Stall::Recovery | Stall::CatchUp => {}
         }
         self.has_blamed_step()
     }

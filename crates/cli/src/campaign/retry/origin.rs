@@ -6,7 +6,7 @@ use whitewater_scenario::internal::{preset_of, source_digest, with_source};
 use whitewater_scenario::plan::{Claim, ClientRetries, Plan};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_scenario::scenario::{Scenario, Seeds};
-use whitewater_sim::internal::{EarlyEnd, ExpectationKind, claim_key, read_unmet_fact};
+use whitewater_sim::verdict::{EarlyEnd, ExpectationKey, ExpectationResult};
 
 /// Returns the run plan of a scenario, using the seed in the scenario file, or seed 1 by default.
 pub(crate) fn default_plan(scenario: &Scenario) -> Plan {
@@ -32,13 +32,13 @@ pub(crate) fn plan_for_original_seed(capsule: &Scenario, scenario_job: &Job) -> 
 }
 
 /// The keys of all that the saved run missed, including the simulator's own expectations.
-pub(super) fn missed_keys(failure: &RecordedFailure) -> impl Iterator<Item = String> {
-    failure.facts.iter().filter_map(|fact| Some(read_unmet_fact(fact)?.what))
+pub(super) fn missed_keys(failure: &RecordedFailure) -> impl Iterator<Item = ExpectationKey> {
+    ExpectationResult::from_stored_facts(&failure.facts).map(|result| result.what)
 }
 
 /// The keys of the scenario's own expectations that the saved run missed.
-pub(super) fn missed_expectations(failure: &RecordedFailure) -> impl Iterator<Item = String> {
-    missed_keys(failure).filter(|key| ExpectationKind::from_key(key).is_declared())
+pub(super) fn missed_expectations(failure: &RecordedFailure) -> impl Iterator<Item = ExpectationKey> {
+    missed_keys(failure).filter(|key| key.kind().is_declared())
 }
 
 /// Returns true if one run of many cannot miss this expectation.
@@ -54,7 +54,8 @@ pub(super) fn plan_for_retry(capsule: &Scenario, scenario_job: &Job) -> Plan {
         capsule.recorded_failure().filter(|failure| plan.free && failure.is_unmet_expectation())
     {
         plan.expect.retain(|claim| {
-            !needs_many_seeds(claim) || missed_expectations(failure).any(|key| key == claim_key(claim))
+            !needs_many_seeds(claim)
+                || missed_expectations(failure).any(|key| key == ExpectationKey::of(claim))
         });
     }
     plan
@@ -88,16 +89,15 @@ pub(super) fn is_scenario_edited(capsule: &Scenario, scenario_job: &Job) -> bool
         return false;
     };
     // These are saved as missed expectations, but a node is at fault.
-    let is_bug =
-        |fact: &String| matches!(EarlyEnd::from_text(fact), EarlyEnd::MessageStorm | EarlyEnd::Livelock);
+    let is_bug = ExpectationResult::from_stored_facts(&failure.facts)
+        .any(|result| matches!(result.early_end(), Some(EarlyEnd::MessageStorm | EarlyEnd::Livelock)));
     let digest = source_digest(capsule);
-    if failure.facts.iter().any(is_bug) || digest.is_some() && digest == source_digest(&scenario_job.scenario)
-    {
+    if is_bug || digest.is_some() && digest == source_digest(&scenario_job.scenario) {
         return false;
     }
     let recorded = default_plan(capsule);
     let mut current = plan_for_original_seed(capsule, scenario_job);
-    let keys = Vec::from_iter(current.expect.iter().map(|claim| claim_key(claim)));
+    let keys = Vec::from_iter(current.expect.iter().map(ExpectationKey::of));
     // The releases that saved no digest had other defaults.
     if digest.is_none() {
         // Their built-in scenarios differ too, and the user has no file to edit.

@@ -16,8 +16,8 @@ use whitewater_check::property::{Property, PropertyClass};
 use whitewater_report::format::pluralize;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
-use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::stall::Stall;
+use whitewater_sim::verdict::{ExpectationKey, ExpectationKind};
 
 /// What the attempts say about a saved failure. Each text is for the report.
 pub(super) enum RetryVerdict {
@@ -240,11 +240,11 @@ impl SavedFailure {
             return !summary.not_observed.contains(&failure.property)
                 || causes.exercised.is_some_and(|checks| checks.covers(failure.property));
         }
-        let was_evaluated = |key: String| {
+        let was_evaluated = |key: ExpectationKey| {
             summary.expectations.iter().any(|((_, other_key), counts)| *other_key == key && counts.met > 0)
         };
         attempt == Attempt::AsRecorded
-            && match failure.stall().map(|stall| Stall::from_finding(&stall)) {
+            && match failure.stall().and_then(|finding| finding.stall()) {
                 None => missed_expectations(failure).all(was_evaluated),
                 Some(kind) => {
                     summary.totals.impossible == 0
@@ -279,8 +279,7 @@ impl SavedFailure {
             }
             // An action may wait for a state that only the bug brings about.
             Attempt::AsRecorded | Attempt::OriginalSeed => {
-                let is_idle_action =
-                    |key: &String| ExpectationKind::from_key(key) == ExpectationKind::TimelineRuns;
+                let is_idle_action = |key: &ExpectationKey| key.kind() == ExpectationKind::TimelineRuns;
                 summary.unmet > 0 && (self.failure.is_none() || !summary.missed_by.keys().all(is_idle_action))
             }
             Attempt::ExtendedDuration | Attempt::NearbySchedules => false,

@@ -11,10 +11,9 @@ use whitewater_campaign::why::{Explanation, run_and_explain_plan};
 use whitewater_check::internal::exercised::ExercisedChecks;
 use whitewater_report::format::{format_number, printable};
 use whitewater_report::internal::check_not_run_message;
-use whitewater_sim::internal::EarlyEnd;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::{RecordKind, TraceRetention};
-use whitewater_sim::verdict::{Outcome, Verdict};
+use whitewater_sim::verdict::{EarlyEnd, Outcome, Verdict};
 
 /// The second seed varies the leader and the options.
 const SEED_COUNT: u64 = 2;
@@ -144,7 +143,7 @@ impl ProgramCheck<'_> {
                 );
                 return Ok(Err(FeatureFailure { text, is_endless: endless_cause.is_some() }));
             }
-            runs.exercised_checks.merge(runner.exercised().unwrap_or_default());
+            runs.exercised_checks.merge(verdict.details.exercised_checks.unwrap_or_default());
             runs.verdicts.push(verdict);
         }
         Ok(Ok(runs))
@@ -186,8 +185,7 @@ fn cause_of_endless_run(verdict: &Verdict) -> Option<&'static str> {
     let timer_count =
         count_records(verdict, |kind| matches!(kind, RecordKind::Interval | RecordKind::ElectionTimeout));
     let is_driven_by_messages = count_messages(verdict) > MAX_MESSAGES_PER_TIMER * timer_count;
-    let is_cut_short =
-        verdict.events >= MAX_EVENTS || EarlyEnd::of_run(verdict) == Some(EarlyEnd::MessageStorm);
+    let is_cut_short = verdict.events >= MAX_EVENTS || verdict.early_end() == Some(EarlyEnd::MessageStorm);
     is_cut_short.then_some(if is_driven_by_messages { AMPLIFICATION_BUG } else { SHORT_TIMER_BUG })
 }
 

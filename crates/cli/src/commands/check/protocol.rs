@@ -96,7 +96,7 @@ impl ProgramCheck<'_> {
                     ),
                 ));
             }
-            exercised_checks.merge(runner.exercised().unwrap_or_default());
+            exercised_checks.merge(first_run.details.exercised_checks.unwrap_or_default());
             event_count += first_run.events;
             commit_count += first_run.commits;
             let is_cut_short = first_run.events >= MAX_EVENTS;

@@ -12,7 +12,7 @@ use whitewater_campaign::finding::matching_finding;
 use whitewater_campaign::internal::SeedRequest;
 use whitewater_check::types::At;
 use whitewater_report::debugger::result;
-use whitewater_sim::expectations::format_duration;
+use whitewater_scenario::text::format_duration;
 use whitewater_sim::run::Settings;
 use whitewater_sim::scene::{ClusterState, RunObserver};
 use whitewater_systems::program::{NAME, pause_at_next_event};

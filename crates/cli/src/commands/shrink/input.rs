@@ -14,7 +14,6 @@ use std::slice;
 use whitewater_campaign::capsule::capsule;
 use whitewater_campaign::internal::{Keep, SeedRequest};
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::internal::unexpected_stall;
 use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::{ExpectationResult, Outcome};
 use whitewater_systems::SystemEntry;
@@ -88,7 +87,7 @@ pub(super) fn record_failure(
                     sentences.join("; ")
                 ))
             };
-            unexpected_stall(&verdict).ok_or_else(error)?
+            verdict.unexpected_stall().ok_or_else(error)?
         }
         Outcome::Held | Outcome::Violated => verdict.failures().next().ok_or_else(|| {
             usage_error(

@@ -12,10 +12,9 @@ use whitewater_check::property::Property;
 use whitewater_check::types::At;
 use whitewater_cli::command;
 use whitewater_scenario::plan::Plan;
-use whitewater_sim::expectations::{RECOVERY_EXPECTATION_KEY, SEARCH_FINISHES_KEY};
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
-use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
+use whitewater_sim::verdict::{ExpectationKey, ExpectationKind, ExpectationResult, RecoveryOutcome, Verdict};
 use whitewater_systems::SystemEntry;
 
 /// A runner that gets each verdict from the wrapped function instead of simulating. Scenarios whose
@@ -54,7 +53,8 @@ pub(crate) fn verdict_for_letter(plan: &Plan, outcome_letter: char) -> Result<Ve
         |property| Some(Finding { property, at: position, facts: vec![Fact::new(position, "no")] });
     let unmet_expectation_results = |description: &str, over_seeds| {
         vec![ExpectationResult {
-            what: description.to_owned(),
+            what: ExpectationKey::from_stored(&description),
+            remark: None,
             measured: "no".to_owned(),
             held: false,
             over_seeds,
@@ -69,11 +69,14 @@ pub(crate) fn verdict_for_letter(plan: &Plan, outcome_letter: char) -> Result<Ve
             Verdict { expected: unmet_expectation_results("sometimes seen", true), ..passing_verdict(plan) }
         }
         'd' => Verdict {
-            expected: unmet_expectation_results(SEARCH_FINISHES_KEY, false),
+            expected: unmet_expectation_results(
+                &ExpectationKey::from(ExpectationKind::SearchFinishes),
+                false,
+            ),
             ..passing_verdict(plan)
         },
         'l' => Verdict {
-            expected: unmet_expectation_results(RECOVERY_EXPECTATION_KEY, false),
+            expected: unmet_expectation_results(&ExpectationKey::from(ExpectationKind::Recovery), false),
             stalled: violation_of(Property::Progress),
             settling: RecoveryOutcome::Stalled,
             ..passing_verdict(plan)

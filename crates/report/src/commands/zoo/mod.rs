@@ -13,7 +13,7 @@ use whitewater_campaign::blame_check::BlameCheckTotals;
 use whitewater_campaign::smallest::SmallestRun;
 use whitewater_campaign::zoo::{CampaignResult, Detection, DetectionResults, DetectionSelector};
 use whitewater_check::property::{Property, PropertyClass};
-use whitewater_sim::verdict::ExpectationResult;
+use whitewater_sim::verdict::ExpectationKey;
 
 /// A planted bug and the results of the campaigns that searched for it.
 #[derive(Clone, Debug)]
@@ -156,7 +156,7 @@ impl BugResult {
             (property_detection, PropertyClass::Outcome),
         ]
         .map(|(selector, class)| match self.bag.most_common(selector) {
-            Some(name) => ExpectationResult::title_for_key(name).to_owned(),
+            Some(name) => ExpectationKey::from_stored(name).name().to_owned(),
             None if self.has_detecting_property(class) => "never".to_owned(),
             None => String::new(),
         })

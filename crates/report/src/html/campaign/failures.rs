@@ -20,7 +20,7 @@ fn group_row(report: &TestReport, group: &FailureGroup) -> Value {
     let results = report.record.results();
     let scenario = results.iter().find(|(subject, _)| subject.id() == group.scenario);
     let (heading, class, about) = if group.is_unmet_expectation() {
-        (unmet_heading(&group.facts), "expectation", "")
+        (unmet_heading(&group.unmet), "expectation", "")
     } else {
         let heading = heading_for_details(group.property, &group.facts)
             .unwrap_or_else(|| property_heading(group.property));

@@ -31,7 +31,8 @@ use whitewater_campaign::internal::{
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ExpectationCounts, ScenarioStatus, Summary};
 use whitewater_scenario::internal::refusal_by_product;
-use whitewater_sim::internal::{DESIGN_REASONS, ExpectationKind};
+use whitewater_sim::internal::DESIGN_REASONS;
+use whitewater_sim::verdict::ExpectationKind;
 
 /// The overall conclusion of a test command, serialized as the JSON field `result`.
 #[derive(Debug, Serialize)]
@@ -356,7 +357,7 @@ impl TestReport {
         for ((_, key), counts) in &summary.expectations {
             if passed_without(counts) > 0
                 && (counts.met > 0 || !subject.requires_expectations() || result.has_ended_early())
-                && matches!(ExpectationKind::from_key(key), ExpectationKind::Condition(..))
+                && matches!(key.kind(), ExpectationKind::Condition(..))
             {
                 let runs = pluralize(passed_without(counts), "run");
                 notes.push(format!(

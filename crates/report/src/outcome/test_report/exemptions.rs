@@ -14,7 +14,7 @@ use whitewater_campaign::fuzz::CauseOccurrences;
 use whitewater_campaign::shard::Shard;
 use whitewater_check::exemptions::{Cause, ExemptionSource, KnownFailure, Waiver};
 use whitewater_check::property::{Property, PropertyClass};
-use whitewater_sim::internal::is_unmet_cause;
+use whitewater_sim::verdict::is_unmet_cause;
 
 /// An entry of the known-failure list, and the number of runs that matched it, for the JSON report.
 #[derive(Debug, Serialize)]

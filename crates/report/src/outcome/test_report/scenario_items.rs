@@ -15,7 +15,8 @@ use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_scenario::internal::ScenarioExt;
 use whitewater_scenario::plan::Plan;
-use whitewater_sim::internal::{ExpectationKind, NoEffect, claim_key, expectation_title, unmet_cause};
+use whitewater_sim::internal::NoEffect;
+use whitewater_sim::verdict::{ExpectationKey, unmet_cause};
 
 const LEFT_TO_MERGE: &str = "`merge` decides it";
 const NEEDS_SEVERAL_SEEDS: &str = "one seed does not decide it";
@@ -53,7 +54,7 @@ impl ScenarioResult<'_> {
         let mut keys = BTreeSet::new();
         for expectation in evaluated_expectations(self.summary, &self.subject.scenario) {
             // The other keys are the simulator's own checks, which the scenario's item covers.
-            if ExpectationKind::from_key(expectation.key).is_declared() && keys.insert(expectation.key) {
+            if expectation.key.kind().is_declared() && keys.insert(expectation.key) {
                 items.extend(self.expectation_item(&expectation, has_passed));
             }
         }
@@ -70,15 +71,16 @@ impl ScenarioResult<'_> {
         kind.named(name).at(ItemPlace::Scenario(self.position))
     }
 
-    fn expectation_request(&self, key: &str) -> Request {
-        let name = format!("expectation `{}` of {}", expectation_title(key), self.subject.name);
+    fn expectation_request(&self, key: &ExpectationKey) -> Request {
+        let name = format!("expectation `{}` of {}", key.title(), self.subject.name);
         self.request(ItemKind::Expectation, name)
     }
 
     fn ruled_out_items(&self) -> Vec<Item> {
         const REASON: &str =
             "ordered connections never duplicate or reorder a message; remove the expectation";
-        let keys = BTreeSet::from_iter(self.subject.scenario.ruled_out_claims().iter().map(claim_key));
+        let keys =
+            BTreeSet::from_iter(self.subject.scenario.ruled_out_claims().iter().map(ExpectationKey::of));
         keys.iter().map(|key| self.expectation_request(key).undecided(REASON, None)).collect()
     }
 

@@ -19,7 +19,7 @@ use whitewater_check::markers::all_markers;
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::Quantifier;
 use whitewater_sim::admin_requests::AdminCounts;
-use whitewater_sim::internal::ExpectationKind;
+use whitewater_sim::verdict::ExpectationKind;
 
 /// The built-in scenario whose workload is reads only, after one initial write.
 const READ_ONLY_SCENARIO: &str = "suite/reads";
@@ -327,10 +327,7 @@ impl TestReport {
             let unmet_expectations = summary.expectations.iter().filter(|(_, counts)| counts.met == 0);
             let unmet_expectations =
                 unmet_expectations.map(|((_, expectation), _)| expectation).filter(|expectation| {
-                    matches!(
-                        ExpectationKind::from_key(expectation),
-                        ExpectationKind::Condition(Quantifier::Sometimes, _)
-                    )
+                    matches!(expectation.kind(), ExpectationKind::Condition(Quantifier::Sometimes))
                 });
             targets
                 .extend(unmet_expectations.map(|expectation| format!("`{expectation}` in {}", subject.name)));

@@ -11,8 +11,7 @@ use crate::recovery::probes::ProbeFailure;
 use crate::recovery::stall::Stall;
 use crate::view::ClusterView;
 use crate::view::health::format_node_set;
-use whitewater_check::finding::{Fact, Finding};
-use whitewater_check::property::Property;
+use whitewater_check::finding::Finding;
 use whitewater_check::types::{At, NodeId};
 use whitewater_scenario::internal::format_bytes;
 use whitewater_scenario::text::{format_duration, nodes_in_mask};
@@ -87,8 +86,8 @@ impl Recovery {
 
     fn capacity_failure(&self, stall: Stall, node: NodeId, text: &str, cause: String) -> ProbeFailure {
         let at = At { node, ..self.stage_start };
-        let facts = vec![Fact::new(at, format!("{}: {text}", stall.title()))];
-        ProbeFailure { kind: stall, finding: Finding { property: Property::Progress, at, facts }, cause }
+        let finding = Finding::of_stall(stall, at, format!("{}: {text}", stall.title()));
+        ProbeFailure { kind: stall, finding, cause }
     }
 
     fn describe_link(&self, view: &ClusterView<'_>, node: NodeId) -> String {

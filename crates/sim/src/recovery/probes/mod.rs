@@ -34,8 +34,7 @@ use read::ReadProbe;
 use stability::StabilityProbe;
 use starved_read::StarvedReadProbe;
 use transfer::TransferProbe;
-use whitewater_check::finding::{Fact, Finding};
-use whitewater_check::property::Property;
+use whitewater_check::finding::Finding;
 use whitewater_check::types::{At, Nanos, Term};
 
 /// The number of times that the active probe is polled per maximum election timeout.
@@ -225,8 +224,7 @@ impl Recovery {
             ProbeStatus::Finished => self.repeat_stage(cluster),
             ProbeStatus::Failed { kind, node, message, cause } => {
                 let at = At { node, ..attempts.start };
-                let finding =
-                    Finding { property: Property::Progress, at, facts: vec![Fact::new(at, message)] };
+                let finding = Finding::of_stall(kind, at, message);
                 if !matches!(probe, LivenessProbe::Burst(_) | LivenessProbe::CatchUp(_))
                     && self.has_lost_probed_leader(view, &attempts)
                 {

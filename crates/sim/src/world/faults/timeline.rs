@@ -9,7 +9,6 @@ use crate::queue::event::ScheduledEvent;
 use crate::record::trace::RecordKind;
 use crate::replica::System;
 use crate::world::World;
-use crate::world::expectations::format_duration;
 use crate::world::faults::message_triggers::MessageTriggers;
 use crate::world::faults::traffic::is_delivery;
 use crate::world::named_nodes::{self, NamedNodes, Place};
@@ -19,6 +18,7 @@ use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose};
 use whitewater_scenario::plan::{Action, Awaited, Plan, Trigger};
 use whitewater_scenario::predicate::{Condition, StateDependencies};
 use whitewater_scenario::scenario::is_terminal_control;
+use whitewater_scenario::text::format_duration;
 
 /// How often the nodes of a link are drawn again. At least every second draw succeeds, if any does.
 const MAX_REDRAWS: u64 = 32;

@@ -2,7 +2,6 @@
 //! the recovery check first writes or crashes anything.
 
 use crate::replica::System;
-use crate::verdict::measured::LATE_CONDITION_SUFFIX;
 use crate::world::World;
 use crate::world::watch::WatchedExpectation;
 use whitewater_scenario::text::{format_duration, node_names};
@@ -61,7 +60,7 @@ impl<S: System> World<S> {
             text += &format!(", with {} down", node_names(self.down_nodes()));
         }
         if holds && *is_overdue {
-            text += LATE_CONDITION_SUFFIX;
+            text += ", once faults ended";
         }
         // A condition that holds from the start would make a `sometimes` that cannot fail.
         if let (false, Some(time @ 1..)) = (holds, *first_true_at) {

@@ -55,7 +55,7 @@ pub(crate) struct WatchedExpectation {
     pub result_before_recovery: Option<ExpectationResult>,
     /// Whether an `eventually` was false at the end of `run_for`, and either had never been true or a fault was still in effect.
     /// Otherwise it was only between two moments of being true, as `logs equal` is while an entry is on its way.
-    is_overdue: bool,
+    pub(crate) is_overdue: bool,
     /// The result of `eventually` once it is settled, and of `finally` before the probes of the last recovery stage.
     pub settled_result: Option<ExpectationResult>,
     /// The parts of the cluster state that the condition depends on. Empty if the condition is not

@@ -14,8 +14,8 @@ use std::collections::BTreeMap;
 use whitewater_scenario::draws::mix;
 use whitewater_scenario::plan::{Action, AdminRequest, CrashMode, Plan};
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::internal::{EarlyEnd, is_unmet_cause};
 use whitewater_sim::run::{Runner, Settings, Simulation};
+use whitewater_sim::verdict::{EarlyEnd, is_unmet_cause};
 
 const CAMPAIGN_NAMES: [&str; 12] = [
     "aftermath",
@@ -47,8 +47,8 @@ fn failures_of(plan: Plan, variants: &[Variant]) -> Vec<(String, String)> {
     let facts = verdict.failures().flat_map(|failure| &failure.facts).map(|fact| fact.text.as_str());
     let description =
         format!("{} seed {}, {variants:?}: {:?}", verdict.scenario, verdict.seed, Vec::from_iter(facts));
-    let causes = simulation.causes().into_iter().filter(|_| verdict.failures().next().is_some());
-    let early_end = EarlyEnd::of_run(&verdict).map(|end| format!("{end:?}"));
+    let causes = verdict.details.causes.clone().into_iter().filter(|_| verdict.failures().next().is_some());
+    let early_end = verdict.early_end().map(|end| format!("{end:?}"));
     // Whether a scripted trigger occurs depends on the system.
     let causes = causes.filter(|cause| !is_unmet_cause(cause));
     causes.map(|cause| cause.to_string()).chain(early_end).map(|cause| (cause, description.clone())).collect()

@@ -190,9 +190,9 @@ impl FuzzThread<'_> {
         let prepared_seed = PreparedSeed::new(&batch, seed);
         let execute_run = move |runner: &mut dyn Runner| match prepared_seed
             .run(runner, SeedRequest::new(settings, Keep::Verdict))
-            .map(SeedRun::into_details)
+            .map(SeedRun::into_verdict)
         {
-            Ok((verdict, details)) => FinishedRun::new(job_index, verdict, &details),
+            Ok(verdict) => FinishedRun::new(job_index, verdict),
             Err(reason) => FinishedRun::rejected(job_index, seed, reason),
         };
         self.interleaved_runs.start(claimed_seed, || self.worker.new_runner(&batch), execute_run);

@@ -1,4 +1,4 @@
-//! The results of a run that the frozen `Verdict` has no field for.
+//! The results of a run that do not decide its outcome.
 
 use crate::record::admin_requests::AdminCounts;
 use crate::record::periods::Periods;
@@ -10,9 +10,8 @@ use whitewater_check::internal::departures::Departures;
 use whitewater_check::internal::exercised::ExercisedChecks;
 use whitewater_check::types::Nanos;
 
-/// What a runner knows about its last run besides the verdict. A new result of a run becomes a field here.
-#[derive(Debug, Default)]
-#[non_exhaustive]
+/// What a run adds to its campaign's counts and to its overview. A saved report restores none of it.
+#[derive(Clone, Debug, Default)]
 pub struct RunDetails {
     /// The distinct causes of the failures, including known failures.
     pub causes: Vec<Cause>,
