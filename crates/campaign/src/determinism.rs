@@ -6,7 +6,7 @@
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_scenario::plan::Plan;
-use whitewater_sim::internal::memory;
+use whitewater_sim::memory;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::trace::TraceRetention;

@@ -71,7 +71,7 @@ fn without_actions(plan: &Plan, is_removed: impl Fn(&Action) -> bool) -> Plan {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use whitewater_scenario::internal::from_plan;
+    use whitewater_scenario::from_plan;
     use whitewater_scenario::scenario::Scenario;
 
     #[test]

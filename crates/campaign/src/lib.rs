@@ -32,8 +32,6 @@ mod explanation;
 pub mod explore;
 mod failures;
 mod fault_model;
-#[doc(hidden)]
-pub mod internal;
 mod jobs;
 mod kit_choices;
 mod planted_bugs;
@@ -61,3 +59,18 @@ pub use crate::planted_bugs::zoo;
 pub use crate::runner::fuzz;
 pub use crate::runner::run;
 pub use crate::runner::test_api;
+
+pub use crate::explained_run::{ExplainedRun, RunOutput};
+pub use crate::fault_model::within_fault_model;
+pub use crate::kit_choices::{KIT_CHOICES, with_options};
+pub use crate::recording::lean::{RecordedDetail, record_lean};
+pub use crate::recording::window::{MAX_EVENTS_RECORDED_WHOLE, Omitted, record_window};
+pub use crate::runner::effects::{ActionEffects, ActionPlace, IdleAction};
+pub use crate::runner::fuzz::resume::Resumption;
+pub use crate::runner::uncaught_errors::UncaughtErrorCounts;
+pub use crate::seed::{Keep, SeedRequest, SeedRun, run_seed, run_seed_on};
+pub use crate::shrink::ddmin::ddmin;
+pub use crate::summary::evaluation::{EvaluatedExpectation, ExpectationStatus};
+pub use crate::text::{format_number, pluralize, printable, role_name};
+pub use crate::why::advice::{Advice, advise};
+pub use crate::why::format::format_millis;

@@ -254,14 +254,12 @@ impl Exemptions {
 
     /// Returns these exemptions with every failure treated as known, so that a campaign can record all
     /// failure signatures. Has no effect if known failures are disabled.
-    #[doc(hidden)]
     #[must_use]
     pub fn accepting_all_causes(self) -> Self {
         Self { accepts_all_causes: !self.known_failures_disabled, ..self }
     }
 
     /// Returns true if every failure is treated as a known failure.
-    #[doc(hidden)]
     #[must_use]
     pub fn accepts_all_causes(&self) -> bool {
         self.accepts_all_causes
@@ -280,14 +278,12 @@ impl Exemptions {
     }
 
     /// Sets the stall that an earlier run has saved. If it recurs, no fault excuses it.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_saved_stall(self, saved_stall: Option<Finding>) -> Self {
         Self { saved_stall, ..self }
     }
 
     /// See [`Exemptions::with_saved_stall`].
-    #[doc(hidden)]
     #[must_use]
     pub fn saved_stall(&self) -> Option<&Finding> {
         self.saved_stall.as_ref()
@@ -329,7 +325,6 @@ impl Exemptions {
     }
 
     /// Returns true if this failure signature is explicitly listed as a known failure.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_listed(&self, cause: &Cause) -> bool {
         self.known_failures.iter().any(|known_failure| known_failure.cause == *cause)

@@ -5,9 +5,9 @@
 //! operation took effect. An external checker needs only the operation, the two sequence numbers
 //! and the result.
 
-use crate::internal::window::{ForgottenHistory, Window};
 use crate::operation::{Operation, Value};
 use crate::types::{At, Command, Index, Nanos};
+use crate::window::{ForgottenHistory, Window};
 
 /// Stands for the position of a forgotten operation that follows a retained one of its session.
 const FORGOTTEN: u32 = u32::MAX;
@@ -128,8 +128,7 @@ impl History {
         self.retained_operations()
     }
 
-    /// The operations that a long run has not forgotten. Not part of the stable API.
-    #[doc(hidden)]
+    /// The operations that a long run has not forgotten.
     pub fn retained_operations(&self) -> impl ExactSizeIterator<Item = OperationRecord> {
         self.lifecycles
             .iter()
@@ -160,16 +159,6 @@ impl History {
     /// Returns true if a client has sent the command, even if it is forgotten.
     pub(crate) fn was_invoked(&self, command: Command) -> bool {
         (1..=self.last_serial(command.client())).contains(&command.serial())
-    }
-
-    /// Returns true if a client sent the command before `time`, as is assumed of a forgotten one.
-    pub(crate) fn was_invoked_before(&self, command: Command, time: Nanos) -> bool {
-        self.was_invoked(command) && {
-            let positions = &self.positions_by_session[command.client() as usize];
-            let is_forgotten = command.serial() <= positions.start()
-                || positions.get(command.serial() - 1) == Some(&FORGOTTEN);
-            is_forgotten || self.get(command).is_some_and(|record| record.invoked.time < time)
-        }
     }
 
     #[inline]
@@ -278,8 +267,7 @@ impl History {
         self.highest_completed_index = self.highest_completed_index.max(index);
     }
 
-    /// Like [`History::get`], but a forgotten operation is absent. Not part of the stable API.
-    #[doc(hidden)]
+    /// Like [`History::get`], but a forgotten operation is absent.
     #[must_use]
     pub fn get_retained(&self, command: Command) -> Option<OperationRecord> {
         let positions = self.positions_by_session.get(command.client() as usize)?;

@@ -63,11 +63,13 @@
 //! it is sent.
 
 pub mod checks;
+pub mod departures;
+mod duration;
 pub mod exemptions;
+pub mod exercised;
+pub mod facts;
 pub mod finding;
 pub mod history;
-#[doc(hidden)]
-pub mod internal;
 pub mod linearize;
 pub mod markers;
 pub mod membership;
@@ -76,6 +78,7 @@ pub mod operation;
 pub mod property;
 mod state;
 pub mod types;
+pub mod window;
 
 pub use finding::statement;
 
@@ -83,3 +86,5 @@ mod cause;
 mod checkers;
 mod coverage;
 mod message_name;
+
+pub use duration::ExactDuration;

@@ -160,12 +160,13 @@ impl fmt::Display for Marker {
 }
 
 /// A coverage marker of one node. Such an event may leave state behind that the node reads only as leader.
-/// [`Marker`] cannot get more variants.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RareEvent {
+    /// A node removed a configuration entry from its log.
     ConfigurationTruncated,
+    /// A node installed a snapshot that ends inside its log.
     InstallInsideLog,
+    /// A node crashed in the middle of a step.
     CrashInsideStep,
 }
 
@@ -177,7 +178,6 @@ const RARE_EVENTS: [(&str, &str); 3] = [
 ];
 
 /// The name and the description of every coverage marker: those of [`Marker::ALL`], and then the rare events.
-#[doc(hidden)]
 pub fn all_markers() -> impl Iterator<Item = (&'static str, &'static str)> {
     Marker::ALL.into_iter().map(|marker| (marker.name(), marker.description())).chain(RARE_EVENTS)
 }
@@ -203,7 +203,6 @@ impl Markers {
     }
 
     /// Adds to the count of the marker at this position of [`all_markers`].
-    #[doc(hidden)]
     #[inline]
     pub fn add_at(&mut self, position: usize, increment: u64) {
         self.counts[position] += increment;
@@ -211,20 +210,17 @@ impl Markers {
     }
 
     /// The count of the marker at this position of [`all_markers`].
-    #[doc(hidden)]
     #[must_use]
     pub fn count_at(&self, position: usize) -> u64 {
         self.counts[position]
     }
 
     /// The name and the count of each of [`all_markers`].
-    #[doc(hidden)]
     pub fn named_counts(&self) -> impl Iterator<Item = (&'static str, u64)> + use<> {
         all_markers().map(|(name, _)| name).zip(self.counts)
     }
 
     /// Like [`Markers::nonzero_mask`], for [`all_markers`].
-    #[doc(hidden)]
     #[must_use]
     pub fn full_mask(&self) -> u32 {
         self.occurred_marker_mask

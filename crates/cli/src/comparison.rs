@@ -14,15 +14,13 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::slice;
 use std::sync::atomic::{AtomicBool, Ordering};
-use whitewater_campaign::internal::run_in_rounds;
-use whitewater_campaign::run::{RunEvent, RunOptions};
+use whitewater_campaign::run::{RunEvent, RunOptions, run_in_rounds};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_report::failure::{TraceMode, all_failure_sections};
 use whitewater_report::format::pluralize;
-use whitewater_report::internal::{COMPARED_MEASURES, Comparison, SeedGroups, TestReportExt, Variant};
 use whitewater_report::subject::CommandOptions;
 use whitewater_report::test_report::TestReport;
-use whitewater_scenario::internal::ScenarioExt;
+use whitewater_report::{COMPARED_MEASURES, Comparison, SeedGroups, Variant};
 use whitewater_systems::SystemEntry;
 
 /// Enough seeds to tell most differences from noise.

@@ -7,7 +7,7 @@ use crate::files::read_generated_file;
 use crate::output::eprint;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
-use whitewater_components::internal::{
+use whitewater_components::{
     ClusterDisk, ComponentCapsule, ComponentError, ComponentKind, ComponentScenario, StartSettings, Target,
     capsule_kind,
 };

@@ -8,7 +8,7 @@ use crate::program::kill_all_programs;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
-use whitewater_host::internal::remove_scratch_folders;
+use whitewater_host::remove_scratch_folders;
 
 /// Signals that arrive within this time of the first signal count as one, because the Unix
 /// `timeout` utility sends two.

@@ -4,6 +4,6 @@ use std::process::ExitCode;
 use whitewater_systems::{SYSTEMS, THIRD_PARTY};
 
 fn main() -> ExitCode {
-    whitewater_host::internal::limit_retained_memory();
+    whitewater_host::limit_retained_memory();
     whitewater_cli::main_with(&[SYSTEMS, THIRD_PARTY].concat())
 }

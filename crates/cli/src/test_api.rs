@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::{env, thread};
-use whitewater_components::internal::{ComponentKind, MACHINE, STORE};
+use whitewater_components::{ComponentKind, MACHINE, STORE};
 use whitewater_machine::Machine;
 use whitewater_machine::internal::CargoTest;
 use whitewater_store::Store;

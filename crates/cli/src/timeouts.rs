@@ -3,7 +3,7 @@
 use clap::Args;
 use std::cell::Cell;
 use std::time::Duration;
-use whitewater_host::internal as host;
+use whitewater_host as host;
 use whitewater_scenario::scenario::duration;
 
 const DEFAULT_START_TIMEOUT: Duration = Duration::from_secs(30);

@@ -16,34 +16,27 @@ mod kind;
 mod machine;
 mod store;
 
-use crate::kind::ComponentKind;
-
 /// The kinds of component, in the order in which they are tested.
-static KINDS: [ComponentKind; 2] = [&machine::MACHINE, &store::STORE];
+static KINDS: [ComponentKind; 2] = [&MACHINE, &STORE];
 
-/// Items that only the other crates of the workspace use. They are not part of the stable API.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::kind::capsule::{ComponentCapsule, capsule_kind, capsule_text};
-    pub use crate::kind::component::{
-        Component, ComponentError, Replay, ReplayOptions, Retest, RetestVerdict, RunFailure, RunInput,
-        RunOutcome, SavedCalls,
-    };
-    pub use crate::kind::regression::{FailedRegression, RegressionRunner};
-    pub use crate::kind::results::{
-        ComponentExplanation, ComponentFailure, ComponentResults, Details, RunCounts, ScenarioResults,
-        parse_details,
-    };
-    pub use crate::kind::resume::Examples;
-    pub use crate::kind::runs::RunListener;
-    pub use crate::kind::schedule::SeedPlan;
-    #[cfg(not(target_family = "wasm"))]
-    pub use crate::kind::start::{ComponentCommand, StartSettings};
-    pub use crate::kind::target::Target;
-    pub use crate::kind::{
-        ClusterDisk, ComponentKind, ComponentScenario, Descriptor, ScenarioInfo, add_kind, kind_of_cause,
-        kinds,
-    };
-    pub use crate::machine::MACHINE;
-    pub use crate::store::STORE;
-}
+pub use crate::kind::capsule::{ComponentCapsule, capsule_kind, capsule_text};
+pub use crate::kind::component::{
+    Component, ComponentError, Replay, ReplayOptions, Retest, RetestVerdict, RunFailure, RunInput,
+    RunOutcome, SavedCalls,
+};
+pub use crate::kind::regression::{FailedRegression, RegressionRunner};
+pub use crate::kind::results::{
+    ComponentExplanation, ComponentFailure, ComponentResults, Details, RunCounts, ScenarioResults,
+    parse_details,
+};
+pub use crate::kind::resume::Examples;
+pub use crate::kind::runs::RunListener;
+pub use crate::kind::schedule::SeedPlan;
+#[cfg(not(target_family = "wasm"))]
+pub use crate::kind::start::{ComponentCommand, StartSettings};
+pub use crate::kind::target::Target;
+pub use crate::kind::{
+    ClusterDisk, ComponentKind, ComponentScenario, Descriptor, ScenarioInfo, add_kind, kind_of_cause, kinds,
+};
+pub use crate::machine::MACHINE;
+pub use crate::store::STORE;

@@ -16,16 +16,12 @@ mod allocator;
 mod process;
 mod recorder;
 
-/// Items that only the other crates of the workspace use. They are not part of the stable API.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::allocator::limit_retained_memory;
-    pub use crate::process::command_line;
-    pub use crate::process::connection::{Connection, Launcher};
-    pub use crate::process::external::{ExternalProcess, LaunchOptions};
-    pub use crate::process::group::kill_all_programs;
-    pub use crate::process::scratch::{ScratchFolder, remove_scratch_folders};
-    pub use crate::process::stderr::has_written_to_stderr;
-    pub use crate::process::timeouts::Timeouts;
-    pub use crate::recorder::{CAN_RECORD, OpenWatcher, Recorder, without_reservations};
-}
+pub use crate::allocator::limit_retained_memory;
+pub use crate::process::command_line;
+pub use crate::process::connection::{Connection, Launcher};
+pub use crate::process::external::{ExternalProcess, LaunchOptions};
+pub use crate::process::group::kill_all_programs;
+pub use crate::process::scratch::{ScratchFolder, remove_scratch_folders};
+pub use crate::process::stderr::has_written_to_stderr;
+pub use crate::process::timeouts::Timeouts;
+pub use crate::recorder::{CAN_RECORD, OpenWatcher, Recorder, without_reservations};

@@ -4,7 +4,7 @@
 use crate::setup::{RunSetup, new_built_in_runner};
 use serde_json::{Value, json};
 use std::sync::atomic::AtomicBool;
-use whitewater_campaign::capsule::shrunk_capsule_with;
+use whitewater_campaign::capsule::shrunk_capsule;
 use whitewater_campaign::shrink::{FailingCase, ShrinkOptions, shrink_with};
 use whitewater_scenario::scenario::Seeds;
 use whitewater_scenario::scenario::capsule::ShrunkFrom;
@@ -60,7 +60,7 @@ pub(crate) fn shrink(setup: &RunSetup) -> Result<Value, String> {
         nodes: shrunk_run.from.nodes.into(),
     };
     let failure_file_text =
-        shrunk_capsule_with(&shrunk_run, property, new_built_in_runner, &shrunk_from, None, exemptions);
+        shrunk_capsule(&shrunk_run, property, new_built_in_runner, &shrunk_from, None, exemptions);
     Ok(failure_file_text
         .map(|text| json!({ "text": text, "from": shrunk_run.from.steps, "to": shrunk_run.to.steps }))
         .into())

@@ -3,8 +3,8 @@
 use crate::edit::Edit;
 use serde::Deserialize;
 use whitewater_campaign::batch::{Batch, Overrides};
-use whitewater_campaign::internal::{Keep, SeedRequest, run_seed_on};
 use whitewater_campaign::seeds::{SeedRange, parse_seed};
+use whitewater_campaign::{Keep, SeedRequest, run_seed_on};
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::verdict::Verdict;

@@ -28,8 +28,6 @@ mod encoding;
 pub mod export;
 mod histories;
 pub mod html;
-#[doc(hidden)]
-pub mod internal;
 mod outcome;
 mod overview;
 mod paper;
@@ -76,3 +74,16 @@ pub use crate::timeline::slice;
 pub use crate::timeline::trace;
 
 pub use crate::timeline::trace::columns;
+
+pub use crate::baseline::file::{BaselineError, BaselineFile};
+pub use crate::baseline::{BASELINE_SEEDS, Baseline, MAX_TIME_SCALE, Pace, takes_part_in_baseline};
+pub use crate::comparison::{COMPARED_MEASURES, Comparison, SeedGroups, Variant};
+pub use crate::histories::history_import::initial::judge_history;
+pub use crate::html::recorded::record_for;
+pub use crate::outcome::supersede::supersedes;
+pub use crate::outcome::test_report::suite_version::SUITE_VERSION;
+pub use crate::overview::RunOverview;
+pub use crate::sections::checks::{check_not_run_message, unexercised_core_check_messages};
+pub use crate::sections::component::{ComponentRunReport, component_failure_name};
+pub use crate::sections::headline::{FailureSection, failure_name};
+pub use crate::sections::unchecked::unchecked_in_run;

@@ -7,8 +7,8 @@ use std::fmt;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_check::exemptions::ExemptionSource;
-use whitewater_components::internal::kinds;
-use whitewater_scenario::internal::{ScenarioExt, VARIANT_PATH};
+use whitewater_components::kinds;
+use whitewater_scenario::VARIANT_PATH;
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, TimelineEntry};
 use whitewater_scenario::scenario::{Scenario, is_terminal_control};
 

@@ -6,7 +6,7 @@ use crate::syntax::lexer::{Lexer, SyntaxError, TokenKind};
 use crate::syntax::suggest::closest_match;
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use std::fmt;
-use whitewater_check::internal::ExactDuration;
+use whitewater_check::ExactDuration;
 use whitewater_check::types::Nanos;
 
 /// One day in nanoseconds: the longest latency, timeout or fault allowed.

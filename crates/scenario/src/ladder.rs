@@ -25,7 +25,6 @@ const MAX_CHECKPOINTS: usize = 1 << 16;
 
 /// The commands keep the digests of this many steps at most, so that their memory does not grow with a run's length. A
 /// later difference still shows in the final digest.
-#[doc(hidden)]
 pub const LIMITED_STEPS: usize = 1 << 18;
 
 /// The digest checkpoints of a recorded run.

@@ -19,8 +19,6 @@ mod advice;
 mod bytes;
 pub mod duration;
 mod file;
-#[doc(hidden)]
-pub mod internal;
 pub mod ladder;
 mod model;
 pub mod predicate;
@@ -41,3 +39,17 @@ pub use crate::random::draws;
 pub mod family {
     pub use crate::model::action::Family;
 }
+
+pub use crate::advice::{MESSAGE_TRIGGER, find_markdown_fence, shared_timer_help};
+pub use crate::bytes::format_bytes;
+pub use crate::file::expect::parse_measure_value;
+pub use crate::file::message::kind_in_scenario;
+pub use crate::file::short_names::{KNOWN_OPTIONS, section_of};
+pub use crate::model::disruption::{DISRUPTION_OPTION, members_imply_check_quorum};
+pub use crate::predicate::parse::join_with_or;
+pub use crate::scenario::digest::{add_source_digest, source_digest, with_source};
+pub use crate::scenario::from_plan::from_plan;
+pub use crate::scenario::overrides::VARIANT_PATH;
+pub use crate::scenario::parse::is_too_large;
+pub use crate::syntax::likely_names::likely_names;
+pub use crate::validate::variants::MAX_VARIANTS;

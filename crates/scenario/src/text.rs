@@ -27,7 +27,6 @@ pub fn node_names(node_mask: u64) -> String {
 }
 
 /// Like [`node_names`], but a long list has ranges: `n1-n16 n20`.
-#[doc(hidden)]
 #[must_use]
 pub fn node_ranges(node_mask: u64) -> String {
     const MAX_NAMES: usize = 7;

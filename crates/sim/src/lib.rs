@@ -38,10 +38,8 @@ mod environment;
 pub mod explore;
 mod forgetting;
 pub mod interleave;
-#[doc(hidden)]
-pub mod internal;
 mod measures;
-mod memory;
+pub mod memory;
 mod monitors;
 mod net;
 mod node;
@@ -71,3 +69,19 @@ pub use whitewater_scenario::{
 };
 pub use world::panic;
 pub use world::scene;
+
+pub use crate::action_reports::{
+    ActionReport, ActionReports, ActionWait, DiskReplacementWait, InboxObstacle, NoEffect,
+};
+pub use crate::capacity::series::CapacitySample;
+pub use crate::measures::bounds::{check_measure_bound, has_value_beyond};
+pub use crate::net::tcp::Transport;
+pub use crate::options::StandardOption;
+pub use crate::record::node_log::StagedValue;
+pub use crate::record::periods::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages, Periods};
+pub use crate::record::uncaught_errors::UncaughtErrors;
+pub use crate::recovery::allowances::DESIGN_REASONS;
+pub use crate::recovery::stall::UselessLeader;
+pub use crate::recovery::stall_text::{capacity_heading, is_stalled_request, names_probe};
+pub use crate::run::window::TraceWindow;
+pub use crate::sightings::{SeenMessage, Sighting};

@@ -1,7 +1,7 @@
 //! The options whose meaning is the same in every system that accepts them, and that the checks therefore rely on.
 
 use whitewater_check::types::NodeId;
-use whitewater_scenario::internal::DISRUPTION_OPTION;
+use whitewater_scenario::DISRUPTION_OPTION;
 use whitewater_scenario::per_node::split_node_prefix;
 use whitewater_scenario::plan::SystemConfig;
 

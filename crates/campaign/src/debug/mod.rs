@@ -43,7 +43,7 @@ use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_check::types::{Index, NodeId};
-use whitewater_scenario::internal::from_plan;
+use whitewater_scenario::from_plan;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::replica::Unsupported;

@@ -34,6 +34,14 @@ pub struct Stop {
     pub(crate) ended_step: Option<u32>,
 }
 
+impl Stop {
+    /// The number by which `goto` reaches a stop: that of the step that has ended there, or else of the latest one.
+    #[must_use]
+    pub fn step_for_goto(&self) -> u32 {
+        self.ended_step.unwrap_or(self.step)
+    }
+}
+
 /// All positions at which the debugger can stop in a complete run, and the verdict of that run.
 #[derive(Clone, Debug)]
 pub struct StopTable {

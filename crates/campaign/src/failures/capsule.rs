@@ -9,7 +9,7 @@ use crate::shrink::ShrinkResult;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
-use whitewater_scenario::internal::add_source_digest;
+use whitewater_scenario::add_source_digest;
 use whitewater_scenario::ladder::encode;
 use whitewater_scenario::plan::{LinkPlan, NetworkPlan, Plan};
 use whitewater_scenario::scenario::Scenario;
@@ -52,23 +52,10 @@ pub fn single_run_plan(plan: &Plan) -> Plan {
     Plan { free: false, drawn: Vec::new(), ..plan.clone().without_cross_seed_expectations() }
 }
 
-/// Reruns a shrunk plan and returns the text of its capsule (saved failing run). Returns `None` if the
+/// Reruns a shrunk plan and returns the text of its capsule, which includes the exemptions. Returns `None` if the
 /// run does not violate the property, or if the plan exceeds the limits of the scenario format.
 #[must_use]
 pub fn small_capsule(
-    plan: &Plan,
-    property: Property,
-    make_runner: RunnerFactory,
-    shrunk_from: &ShrunkFrom,
-    schema_path: Option<&str>,
-) -> Option<String> {
-    small_capsule_with(plan, property, make_runner, shrunk_from, schema_path, &Exemptions::default())
-}
-
-/// Like [`small_capsule`], for a run with waived properties or known failures. These exemptions are
-/// written to the saved scenario.
-#[must_use]
-pub fn small_capsule_with(
     plan: &Plan,
     property: Property,
     make_runner: RunnerFactory,
@@ -79,30 +66,10 @@ pub fn small_capsule_with(
     shrunk_scenario_text(plan, property, make_runner, shrunk_from, schema_path, "", exemptions)
 }
 
-/// Like [`small_capsule`], for the result of [`shrink`](crate::shrink::shrink). The saved scenario's
-/// description also says whether every remaining fault is needed to reproduce the failure.
+/// Like [`small_capsule`], for the result of [`shrink`](crate::shrink::shrink). The description also says whether
+/// every remaining fault is needed to reproduce the failure.
 #[must_use]
 pub fn shrunk_capsule(
-    shrink_result: &ShrinkResult,
-    property: Property,
-    make_runner: RunnerFactory,
-    shrunk_from: &ShrunkFrom,
-    schema_path: Option<&str>,
-) -> Option<String> {
-    shrunk_capsule_with(
-        shrink_result,
-        property,
-        make_runner,
-        shrunk_from,
-        schema_path,
-        &Exemptions::default(),
-    )
-}
-
-/// Like [`shrunk_capsule`], for a run with waived properties or known failures. These exemptions are
-/// written to the saved scenario.
-#[must_use]
-pub fn shrunk_capsule_with(
     shrink_result: &ShrinkResult,
     property: Property,
     make_runner: RunnerFactory,
@@ -172,23 +139,10 @@ fn shrunk_scenario_text(
     Scenario::parse("capsule", &text).is_ok().then_some(text)
 }
 
-/// Returns the text of a capsule (saved failing run) for a schedule found by exhaustive search, and
-/// the number of steps up to the violation. Returns `None` if a run of the schedule does not violate
-/// the property.
+/// Returns the text of a capsule for a schedule found by exhaustive search, with its waivers, and the number of steps
+/// up to the violation. Returns `None` if a run of the schedule does not violate the property.
 #[must_use]
 pub fn explored_capsule(
-    plan: &Plan,
-    property: Property,
-    make_runner: RunnerFactory,
-    description: &str,
-) -> Option<(String, u64)> {
-    explored_capsule_with(plan, property, make_runner, description, &Exemptions::default())
-}
-
-/// Like [`explored_capsule`], for a search with waived properties. The waivers are written to the
-/// saved scenario.
-#[must_use]
-pub fn explored_capsule_with(
     plan: &Plan,
     property: Property,
     make_runner: RunnerFactory,

@@ -13,7 +13,6 @@ use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
 /// Returns the violation, stall or unmet expectation that fails this run. If the run passed because
 /// its scenario expected a violation, returns that violation.
-#[doc(hidden)]
 #[must_use]
 pub fn failure_to_report(verdict: &Verdict) -> Option<Cow<'_, Finding>> {
     match (verdict.outcome(), &verdict.stalled) {

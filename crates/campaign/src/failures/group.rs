@@ -80,7 +80,6 @@ impl FailureGroup {
     }
 
     /// The name of the violated property, or `expectation` if the runs only miss one of the scenario's.
-    #[doc(hidden)]
     #[must_use]
     pub fn name(&self) -> &'static str {
         let is_expectation = self.unmet.first().is_some_and(|result| result.kind().is_declared());

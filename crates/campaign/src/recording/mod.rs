@@ -36,20 +36,20 @@ use crate::recording::recorder::{OptionalDetail, Recorder, RecordingObserver};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use whitewater_check::departures::Departures;
 use whitewater_check::finding::Findings;
-use whitewater_check::internal::departures::Departures;
 use whitewater_check::membership::QuorumSizes;
 use whitewater_check::property::Property;
 use whitewater_check::statement::Evidence;
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::plan::{CrashMode, EXTERNAL_SYSTEM, Plan};
 use whitewater_sim::contents::RecordContent;
-use whitewater_sim::internal::{CapacitySample, Periods, StandardOption};
 use whitewater_sim::replica::{Limitation, Unsupported};
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::scene::LeaseStatus;
 use whitewater_sim::trace::{NodeLog, Record, TraceRetention};
 use whitewater_sim::verdict::{ExpectationKey, ExpectationKind, Verdict};
+use whitewater_sim::{CapacitySample, Periods, StandardOption};
 
 /// A time point in a recorded run. It is a sequence number, not a timestamp: the recorder observes the
 /// cluster after every node step and every scenario action, and numbers these observations from 0.
@@ -505,5 +505,23 @@ impl Recording {
             time_point_info.ended.filter(|(_, step_node)| *step_node == node).map(|(step, _)| step);
         let latest_started_step = || self.trace.last_step(node, time_point_info.noted);
         At { time: time_point_info.time, step: ended_step.unwrap_or_else(latest_started_step), node }
+    }
+
+    /// The lags and queues of a run with `capacity`.
+    #[must_use]
+    pub fn capacity_samples(&self) -> &[CapacitySample] {
+        &self.capacity_samples
+    }
+
+    /// The outages and faults of a run.
+    #[must_use]
+    pub fn periods(&self) -> &Periods {
+        &self.periods
+    }
+
+    /// What the recording of a long run leaves out. `None` if it has the whole run.
+    #[must_use]
+    pub fn omitted(&self) -> Option<&window::Omitted> {
+        self.omitted.as_ref()
     }
 }

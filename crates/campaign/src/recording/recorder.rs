@@ -20,9 +20,9 @@ use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::plan::Quantifier;
 use whitewater_scenario::predicate::Condition;
 use whitewater_sim::contents::RecordContent;
-use whitewater_sim::internal::{CapacitySample, Periods};
 use whitewater_sim::scene::{ClusterState, DiskContents, LeaseStatus, RunObserver};
 use whitewater_sim::trace::{NodeLog, Record};
+use whitewater_sim::{CapacitySample, Periods};
 
 /// How many of the entries in a snapshot a lean recording removes at a crash and adds again at the restart.
 /// An explanation can follow these entries through the restart.

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use whitewater_scenario::internal::kind_in_scenario;
-use whitewater_sim::internal::{ActionReport, ActionReports, NoEffect};
+use whitewater_scenario::kind_in_scenario;
+use whitewater_sim::{ActionReport, ActionReports, NoEffect};
 
 /// An entry of the timeline, or a chaos rule, that has had no effect in any run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,13 +6,13 @@ use crate::runner::effects::ActionEffects;
 use crate::runner::uncaught_errors::UncaughtErrorCounts;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use whitewater_check::departures::Departures;
 use whitewater_check::exemptions::{Cause, ExemptionSource, Exemptions, Waiver};
-use whitewater_check::internal::departures::Departures;
-use whitewater_check::internal::exercised::ExercisedChecks;
+use whitewater_check::exercised::ExercisedChecks;
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::internal::UncaughtErrors;
+use whitewater_sim::UncaughtErrors;
 use whitewater_sim::run::Runner;
 use whitewater_sim::verdict::{Outcome, RunDetails, Verdict, is_unmet_cause};
 
@@ -62,7 +62,6 @@ pub struct CauseOccurrences {
     /// The lowest seed that failed with this cause, and the name of that seed's scenario.
     pub example: Option<(u64, String)>,
     /// For a departure from figure 2, the node and the step that show it in the example.
-    #[doc(hidden)]
     pub place: Option<(NodeId, u32)>,
 }
 
@@ -98,24 +97,18 @@ pub struct CauseCounts {
     pub known_runs: u64,
     /// The optional checks (those that not every system supports) that at least one run performed.
     /// `None` if unknown.
-    #[doc(hidden)]
     pub exercised: Option<ExercisedChecks>,
     /// The runs that could not run a recovery stage or a liveness probe (a retry of an unfinished
     /// request on the recovered cluster), keyed by the reason.
-    #[doc(hidden)]
     pub omitted_probes: BTreeMap<String, CauseOccurrences>,
     /// The runs in which a node departed from figure 2 without failing, keyed by the departure's name.
-    #[doc(hidden)]
     pub departures: BTreeMap<String, CauseOccurrences>,
     /// The exceptions that the nodes survived.
-    #[doc(hidden)]
     pub uncaught_errors: Option<UncaughtErrorCounts>,
     /// For each cause of a liveness failure, the known-failure entries that name the same failure in an
     /// earlier release's format. Filled only while the list of known failures is being recorded.
-    #[doc(hidden)]
     pub replaces: BTreeMap<Cause, BTreeSet<Cause>>,
     /// The number of a cluster's runs with each known failure, by the name of their scenario.
-    #[doc(hidden)]
     pub by_scenario: BTreeMap<(String, Cause), u64>,
     /// What the actions did, by the text of their scenario. Variants share its name.
     pub(crate) effects: BTreeMap<String, ActionEffects>,
@@ -191,6 +184,23 @@ impl CauseCounts {
             // oldest, so that the result does not depend on the order of the runs.
             self.new.pop_last();
         }
+    }
+
+    /// What the actions of `scenario` did in the counted runs.
+    #[must_use]
+    pub fn action_effects(&self, scenario: &Scenario) -> Option<&ActionEffects> {
+        self.effects.get(scenario.text())
+    }
+
+    /// How many nodes the recovery check crashed in the counted runs.
+    #[must_use]
+    pub fn recovery_crashes(&self) -> u64 {
+        self.effects.values().map(|effects| effects.recovery_crashes).fold(0, u64::saturating_add)
+    }
+
+    /// Restores the result of [`Self::action_effects`] from a saved report.
+    pub fn set_action_effects(&mut self, scenario: &Scenario, effects: ActionEffects) {
+        self.effects.insert(scenario.text().to_owned(), effects);
     }
 }
 

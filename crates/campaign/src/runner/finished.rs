@@ -5,7 +5,7 @@ use crate::runner::exemptions::CauseLog;
 use crate::summary::Summary;
 use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::internal::memory;
+use whitewater_sim::memory;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::verdict::{Outcome, Verdict};
 

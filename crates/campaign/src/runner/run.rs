@@ -20,7 +20,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 use whitewater_check::types::Nanos;
-use whitewater_sim::internal::memory;
+use whitewater_sim::memory;
 use whitewater_sim::run::{RunMonitor, Settings};
 use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::{EarlyEnd, Outcome, Verdict};
@@ -91,15 +91,42 @@ pub fn run_with_causes(
     run_batches(batches, options, abort, on_event, RunOrder::ByBatch, &mut |_, _| {}, false)
 }
 
+/// Like [`run_with_causes`]. With `keeps_outlines`, each verdict has its run's faults,
+/// elections and commits. While no run ends, `on_wait` is called ten times per second with the virtual time and the `run_for`
+/// of the run that has the most time left.
+pub fn run_with_outline(
+    batches: &[Batch<'_>],
+    options: &RunOptions,
+    abort: &AtomicBool,
+    on_event: &mut dyn FnMut(RunEvent<'_>),
+    on_wait: &mut dyn FnMut(Nanos, Nanos),
+    keeps_outlines: bool,
+) -> (Vec<Summary>, CauseCounts) {
+    run_batches(batches, options, abort, on_event, RunOrder::ByBatch, on_wait, keeps_outlines)
+}
+
+/// Like [`run_with_outline`], but runs one seed of each batch in turn. After an abort, all batches have the results of
+/// equally many seeds, from their first one on. `on_verdict` sees each counted run with the index of its batch.
+pub fn run_in_rounds(
+    batches: &[Batch<'_>],
+    options: &RunOptions,
+    abort: &AtomicBool,
+    on_event: &mut dyn FnMut(RunEvent<'_>),
+    on_verdict: &mut dyn FnMut(usize, &Verdict),
+    on_wait: &mut dyn FnMut(Nanos, Nanos),
+) -> (Vec<Summary>, CauseCounts) {
+    run_batches(batches, options, abort, on_event, RunOrder::InRounds(on_verdict), on_wait, false)
+}
+
 /// The order in which seeds run, and are counted.
-pub(crate) enum RunOrder<'a> {
+enum RunOrder<'a> {
     /// One batch after another, so that results can be printed early.
     ByBatch,
     /// One seed of each batch in turn. Only whole rounds count, and the callback sees their runs.
     InRounds(&'a mut dyn FnMut(usize, &Verdict)),
 }
 
-pub(crate) fn run_batches(
+fn run_batches(
     batches: &[Batch<'_>],
     options: &RunOptions,
     abort: &AtomicBool,

@@ -28,11 +28,11 @@ use std::sync::atomic::AtomicBool;
 use std::thread::available_parallelism;
 use whitewater_built_in::ALL as BUILT_IN;
 use whitewater_check::finding::specific_heading;
-use whitewater_scenario::internal::{ScenarioExt, VARIANT_PATH};
+use whitewater_scenario::VARIANT_PATH;
 use whitewater_scenario::scenario::encoding::decode;
 use whitewater_scenario::scenario::setting::Setting;
 use whitewater_scenario::scenario::{Scenario, Seeds};
-use whitewater_sim::internal::NoEffect;
+use whitewater_sim::NoEffect;
 use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::Verdict;
 

@@ -8,8 +8,8 @@ use crate::summary::{ExpectationCounts, ScenarioStatus, Summary};
 use whitewater_scenario::measure::MeasureBound;
 use whitewater_scenario::plan::Claim;
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::internal::{check_measure_bound, has_value_beyond};
 use whitewater_sim::verdict::{ExpectationKey, ExpectationResult, Outcome, Verdict};
+use whitewater_sim::{check_measure_bound, has_value_beyond};
 
 /// Judges a run as the only one of its scenario. Afterwards, its outcome is that of the scenario, and its results are in
 /// the scenario's order.
@@ -121,7 +121,7 @@ impl<'a> Evaluation<'a> {
     }
 
     /// Every expectation, in the scenario's order.
-    pub(crate) fn expectations(self) -> impl Iterator<Item = EvaluatedExpectation<'a>> {
+    pub fn expectations(self) -> impl Iterator<Item = EvaluatedExpectation<'a>> {
         let bounds = &self.summary.bounds;
         self.summary.expectations.iter().map(move |((position, key), counts)| {
             let bound = bounds.get(position).copied().filter(|bound| ExpectationKey::from(*bound) == *key);
@@ -171,22 +171,12 @@ impl<'a> Evaluation<'a> {
         self.expectations().filter(move |expectation| expectation.status == status)
     }
 
-    fn unmet_sometimes(self, status: ExpectationStatus) -> impl Iterator<Item = &'a ExpectationKey> {
-        self.with_status(status)
-            .filter(EvaluatedExpectation::is_unmet_sometimes)
-            .map(|expectation| expectation.key)
-    }
-
     /// The conditions that the scenario expects to hold in at least one run (`sometimes`), but that
     /// held in none, and that therefore fail the scenario.
     pub fn never_met(self) -> impl Iterator<Item = &'a ExpectationKey> {
-        self.unmet_sometimes(ExpectationStatus::Missed)
-    }
-
-    /// The unmet `sometimes` expectations that are not evaluated, because the campaign is incomplete
-    /// or has only one run.
-    pub fn unevaluated(self) -> impl Iterator<Item = &'a ExpectationKey> {
-        self.unmet_sometimes(ExpectationStatus::NotEvaluated)
+        self.with_status(ExpectationStatus::Missed)
+            .filter(EvaluatedExpectation::is_unmet_sometimes)
+            .map(|expectation| expectation.key)
     }
 
     /// Like [`Summary::bound_results`], but leaves out an unmet quantile bound if there were too few
@@ -199,7 +189,7 @@ impl<'a> Evaluation<'a> {
 
     /// The expectations that fail the scenario although no run has failed because of them. A bound comes with its result
     /// over all runs.
-    pub(crate) fn overall_misses(
+    pub fn overall_misses(
         self,
     ) -> impl Iterator<Item = (ExpectationKey, Option<(MeasureBound, ExpectationResult)>)> {
         let bounds =

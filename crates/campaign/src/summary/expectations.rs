@@ -38,7 +38,7 @@ impl Summary {
     }
 
     /// Moves the counts of a saved summary to the positions in the scenario. Earlier releases saved those in a run.
-    pub(crate) fn declare_saved(&mut self, scenario: &Scenario, seed: u64) {
+    pub fn declare_saved(&mut self, scenario: &Scenario, seed: u64) {
         // A scenario that was skipped lists no expectations.
         if self.refused.is_some() && self.expectations.is_empty() {
             return;

@@ -21,7 +21,7 @@ use whitewater_scenario::draws::mix;
 use whitewater_scenario::measure::{MeasureBound, Measurements};
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::admin_requests::AdminCounts;
-use whitewater_sim::internal::check_measure_bound;
+use whitewater_sim::check_measure_bound;
 use whitewater_sim::verdict::{ExpectationKey, ExpectationKind, ExpectationResult, Outcome, Verdict};
 
 /// The result of a scenario over all its runs.
@@ -387,6 +387,12 @@ impl Summary {
         if self.wanted == 1 {
             self.only = Some(Box::new(verdict));
         }
+    }
+
+    /// The number of runs in which the linearizability search did not finish.
+    #[must_use]
+    pub fn undecided_runs(&self) -> u64 {
+        self.runs_failing_expectation(ExpectationKind::SearchFinishes)
     }
 }
 

@@ -8,8 +8,8 @@ use crate::why::priority::Priority;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::internal::{FaultEffect, StagedValue};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
+use whitewater_sim::{FaultEffect, StagedValue};
 
 /// The explanation line for a crash lists the individual unsynced writes only if there are at most
 /// this many.

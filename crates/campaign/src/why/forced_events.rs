@@ -6,7 +6,7 @@ use crate::why::explainer::RankedLine;
 use crate::why::format::{format_millis, join_list};
 use std::collections::BTreeSet;
 use whitewater_check::types::At;
-use whitewater_sim::internal::FaultEffect;
+use whitewater_sim::FaultEffect;
 use whitewater_sim::trace::{Record, RecordKind};
 
 /// From a timeout to a leader's first entries on a follower: pre-vote, vote, their replies, and AppendEntries.

@@ -9,8 +9,8 @@ use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::Interference;
 use whitewater_sim::decoded::{LinkState, Partition};
-use whitewater_sim::internal::{FaultEffect, FaultedMessages};
 use whitewater_sim::trace::{PartitionShape, Record, RecordKind};
+use whitewater_sim::{FaultEffect, FaultedMessages};
 
 impl Explainer<'_> {
     /// Adds explanation lines for the network faults that affected the steps in `lines`, which must be

@@ -7,6 +7,7 @@ use whitewater_campaign::explore::{
     EndReason, ExploreResult, Limits, Search, SearchCheckpoint, SearchIdentity, estimate_remaining_states,
     explore,
 };
+use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_scenario::plan::{InitialState, Plan};
 use whitewater_scenario::scenario::Scenario;
@@ -82,7 +83,13 @@ fn search_finds_shortest_failing_schedule_of_each_bug() {
         );
         for violation in all_events_result.violations.iter().chain(&changes_only_result.violations) {
             let property = violation.finding.property;
-            let failure_capsule = explored_capsule(&violation.plan, property, new_runner, "It was found.");
+            let failure_capsule = explored_capsule(
+                &violation.plan,
+                property,
+                new_runner,
+                "It was found.",
+                &Exemptions::default(),
+            );
             let (text, step) =
                 failure_capsule.unwrap_or_else(|| panic!("{bug}: the scenario does not violate {property}"));
             let capsule_scenario = Scenario::parse("capsule", &text).expect("it is a scenario");

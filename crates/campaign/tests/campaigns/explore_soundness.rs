@@ -152,7 +152,8 @@ fn assert_finds_violation(search: &Search, property: Property) {
     let matching_violation = violations.iter().find(|violation| violation.finding.property == property);
     let matching_violation =
         matching_violation.unwrap_or_else(|| panic!("{system_config:?}: {violations:?}"));
-    let failure_capsule = explored_capsule(&matching_violation.plan, property, search.runner, "Found.");
+    let failure_capsule =
+        explored_capsule(&matching_violation.plan, property, search.runner, "Found.", &Exemptions::default());
     let (text, _) = failure_capsule.unwrap_or_else(|| panic!("{system_config:?}: not reproduced"));
     let plan = Scenario::parse("capsule", &text).expect("it is a scenario").plan(1);
     let verdict = (search.runner)().run(plan, &Settings::default()).expect("it runs");

@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicBool;
 use whitewater_campaign::capsule::shrunk_capsule;
 use whitewater_campaign::shrink::{FailingCase, ShrinkOptions, ShrinkResult, needed_faults, shrink};
 use whitewater_campaign::why::{Line, run_and_explain_plan};
+use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_scenario::plan::{Action, Plan};
 use whitewater_scenario::scenario::Scenario;
@@ -303,6 +304,7 @@ fn scenario_file_saved_from_shrunk_run_reproduces_the_failure() {
             new_runner,
             &original_run,
             Some("../x/scenario.schema.json"),
+            &Exemptions::default(),
         );
         text.expect("it violates the property")
     };
@@ -316,7 +318,7 @@ fn scenario_file_saved_from_shrunk_run_reproduces_the_failure() {
     overlong_result.plan.run_for = 100_000_000_000_000_000;
     assert!(violates(&overlong_result.plan, property));
     assert_eq!(
-        shrunk_capsule(&overlong_result, property, new_runner, &original_run, None),
+        shrunk_capsule(&overlong_result, property, new_runner, &original_run, None, &Exemptions::default()),
         None,
         "no release could open it"
     );

@@ -9,12 +9,12 @@ use crate::why::parse_scenario;
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 use serde_json::{Value, json};
-use whitewater_campaign::internal::record_window;
+use whitewater_campaign::record_window;
 use whitewater_campaign::recording::record;
 use whitewater_campaign::why::{Explanation, explain};
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::Plan;
-use whitewater_sim::internal::TraceWindow;
+use whitewater_sim::TraceWindow;
 use whitewater_sim::run::Settings;
 
 /// Each part of the longest outage, with its length in milliseconds.

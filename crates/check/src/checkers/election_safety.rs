@@ -3,9 +3,9 @@
 //! A node leads a term if it reports that, or if it sends entries or a snapshot in that term. The checker remembers the
 //! first leader of each term.
 
+use crate::exercised::OptionalCheck;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::internal::exercised::OptionalCheck;
 use crate::observe::{Kind, MessageInfo};
 use crate::property::Property;
 use crate::state::by_term::TermMap;

@@ -7,10 +7,10 @@
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::internal::window::Window;
 use crate::property::Property;
 use crate::state::prefix_hashes::PrefixHash;
 use crate::types::{At, Command, Entry, Index, Term};
+use crate::window::Window;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 

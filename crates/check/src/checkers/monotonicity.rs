@@ -8,9 +8,9 @@
 //! peer.
 
 use crate::checkers::acknowledged_matches::PeerAcknowledgement;
+use crate::exercised::OptionalCheck;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::internal::exercised::OptionalCheck;
 use crate::observe::{Kind, MessageInfo, Observation, Observe, Progress, Role};
 use crate::property::Property;
 use crate::state::logs::TrackedLog;

@@ -12,9 +12,9 @@
 
 use crate::checkers::figure_2::matching_ack;
 use crate::checkers::one_vote_a_term;
+use crate::exercised::OptionalCheck;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::internal::exercised::OptionalCheck;
 use crate::observe::{Kind, MessageInfo, Observe};
 use crate::property::Property;
 use crate::state::logs::TrackedLog;

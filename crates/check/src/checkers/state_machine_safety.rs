@@ -8,11 +8,11 @@
 
 use crate::finding::Findings;
 use crate::finding::statement::{Effect, Evidence, Statement};
-use crate::internal::window::Window;
 use crate::operation::Value;
 use crate::property::Property;
 use crate::types::StateMachineState;
 use crate::types::{At, Command, Index, Nanos, NodeId};
+use crate::window::Window;
 use std::ops::RangeInclusive;
 
 /// Checks that all nodes apply the same commands in the same order, with the same results.
@@ -20,8 +20,6 @@ use std::ops::RangeInclusive;
 pub(crate) struct StateMachineSafetyChecker {
     /// For each log index from 1, the command, result and state on the first node that applied it.
     first_applied_entries: Window<AppliedEntry>,
-    /// How many of the forgotten entries had a command that no client sent.
-    pub(crate) forgotten_unrequested_count: u64,
     /// How far each node has applied since its last start.
     last_applied_by_node: Vec<LastApplied>,
 }
@@ -64,7 +62,6 @@ impl LastApplied {
 impl StateMachineSafetyChecker {
     pub(crate) fn reset(&mut self, node_count: usize) {
         self.first_applied_entries.clear();
-        self.forgotten_unrequested_count = 0;
         self.last_applied_by_node.clear();
         self.last_applied_by_node.resize(node_count, LastApplied::default());
     }
@@ -87,17 +84,9 @@ impl StateMachineSafetyChecker {
         entries.start() + entries.retained().partition_point(|entry| entry.at.time < time) as Index
     }
 
-    /// The applied commands that are not forgotten.
-    pub(crate) fn retained_commands(&self) -> impl Iterator<Item = Command> {
-        self.first_applied_entries.retained().iter().filter_map(|entry| entry.command)
-    }
-
     /// Forgets the entries before `index`, which some node must have applied.
-    pub(crate) fn forget_before(&mut self, index: Index, was_invoked: impl Fn(Command) -> bool) {
-        let entries = &mut self.first_applied_entries;
-        let commands = entries.slice(entries.start(), index - 1).iter().filter_map(|entry| entry.command);
-        self.forgotten_unrequested_count += commands.filter(|command| !was_invoked(*command)).count() as u64;
-        entries.forget_before(index - 1);
+    pub(crate) fn forget_before(&mut self, index: Index) {
+        self.first_applied_entries.forget_before(index - 1);
     }
 
     /// The command, result and state on the first node that applied `index`; `None` if no node has.

@@ -10,9 +10,9 @@
 //! newer term is not checked. A leader is its own active leader while a quorum has replied to it within that
 //! duration, unless it has begun a transfer.
 
+use crate::exercised::OptionalCheck;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::internal::exercised::OptionalCheck;
 use crate::observe::{Kind, MessageInfo, Role};
 use crate::property::Property;
 use crate::state::quorums::QuorumTracker;

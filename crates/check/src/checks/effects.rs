@@ -10,8 +10,8 @@
 
 use crate::checkers::commit_durability::nodes_with_durable_prefix;
 use crate::checks::Checks;
+use crate::exercised::OptionalCheck;
 use crate::finding::statement::{Evidence, Statement};
-use crate::internal::exercised::OptionalCheck;
 use crate::membership::Membership;
 use crate::observe::{Kind, MessageInfo, Observe};
 use crate::property::Property;
@@ -69,7 +69,6 @@ impl CommitActionChecker {
     }
 }
 
-#[doc(hidden)]
 impl Checks {
     /// Disables the durability check of client replies at send time, until the next reset.
     pub fn ignore_replies(&mut self) {

@@ -1,11 +1,10 @@
 //! Forgets the log entries and client operations that a long run no longer needs.
 //!
-//! What is forgotten affects only the cost of a run, never its result: see [`crate::internal::window`].
+//! What is forgotten affects only the cost of a run, never its result: see [`crate::window`].
 
 use crate::checks::Checks;
-use crate::types::{Command, Index, Nanos};
+use crate::types::{Index, Nanos};
 
-#[doc(hidden)]
 impl Checks {
     /// The lowest index that is not forgotten.
     #[must_use]
@@ -37,7 +36,7 @@ impl Checks {
             log.in_memory.forget_before(index, config_indexes());
         }
         self.log_matching.forget_before(index);
-        self.state_machine_safety.forget_before(index, |command| self.history.was_invoked(command));
+        self.state_machine_safety.forget_before(index);
         self.linearizability.forget_before(index);
     }
 
@@ -70,13 +69,5 @@ impl Checks {
     #[must_use]
     pub fn retained_operation_count(&self) -> u64 {
         self.history.retained_count()
-    }
-
-    /// Counts the applied commands that no client had invoked before `time`. Nothing may be forgotten after `time`.
-    #[must_use]
-    pub fn count_commands_not_invoked_before(&self, time: Nanos) -> u64 {
-        let is_later = |command: &Command| !self.history.was_invoked_before(*command, time);
-        let applied = &self.state_machine_safety;
-        applied.forgotten_unrequested_count + applied.retained_commands().filter(is_later).count() as u64
     }
 }

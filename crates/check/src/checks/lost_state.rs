@@ -11,7 +11,6 @@ pub struct DurableState {
     log: DurableHashes,
 }
 
-#[doc(hidden)]
 impl Checks {
     /// Describes a backup that holds this term and vote, and the node's durable log up to `last_index`.
     #[must_use]

@@ -46,10 +46,10 @@ use crate::checks::effects::CommitActionChecker;
 use crate::checks::elections::ElectionFeatureCheckers;
 use crate::checks::figure_2::Figure2Checkers;
 use crate::coverage::CoverageTracker;
+use crate::exercised::OptionalCheck;
 use crate::finding::Findings;
 use crate::finding::statement::Statement;
 use crate::history::{Effect, History, ResponseKind};
-use crate::internal::exercised::OptionalCheck;
 use crate::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use crate::operation::{Operation, Value};
 use crate::state::commits::{CommitAdvance, CommitStatus, CommittedLog};
@@ -59,7 +59,6 @@ use crate::state::quorums::QuorumTracker;
 use crate::types::{At, Command, Entry, Index, NodeId, Term};
 use std::ops::RangeInclusive;
 
-#[doc(hidden)]
 pub use crate::checks::lost_state::DurableState;
 
 /// All checkers of a run, with the data that they share.

@@ -3,9 +3,9 @@
 use crate::checkers::linearizability::to_call;
 use crate::checkers::state_machine_safety::AppliedEntry;
 use crate::checks::{Checks, FirstApplied};
+use crate::exercised::{ExercisedChecks, OptionalCheck};
 use crate::finding::Findings;
 use crate::history::History;
-use crate::internal::exercised::{ExercisedChecks, OptionalCheck};
 use crate::linearize::{HistoryVerdict, check_history};
 use crate::markers::{Markers, RareEvent};
 use crate::observe::Kind;
@@ -65,7 +65,6 @@ impl Checks {
     }
 
     /// The optional checks that ran at least once in this run.
-    #[doc(hidden)]
     #[must_use]
     pub fn exercised_checks(&self) -> ExercisedChecks {
         use OptionalCheck::{Configurations, LocalReads, PreVoteRequests, StepDown};
@@ -92,27 +91,23 @@ impl Checks {
     }
 
     /// Records that the network delivers a message for the second time.
-    #[doc(hidden)]
     pub fn on_duplicate(&mut self, from: NodeId, to: NodeId, kind: Kind) {
         self.figure_2.on_duplicate(from, to, kind);
         self.violations.cause_tracker.has_duplicates = true;
     }
 
     /// Counts a rare event that only the simulator sees.
-    #[doc(hidden)]
     pub fn on_rare_event(&mut self, node: NodeId, event: RareEvent) {
         self.coverage.on_rare_event(node, event);
     }
 
     /// A bitmask of the nodes that have had a rare event since [`Checks::forget_rare_events`].
-    #[doc(hidden)]
     #[must_use]
     pub fn rare_event_nodes(&self) -> u64 {
         self.coverage.rare_event_nodes
     }
 
     /// Removes `node` from [`Checks::rare_event_nodes`].
-    #[doc(hidden)]
     pub fn forget_rare_events(&mut self, node: NodeId) {
         self.coverage.rare_event_nodes &= !node.bit();
     }

@@ -3,9 +3,9 @@
 
 use crate::checks::Checks;
 use crate::exemptions::Exemptions;
+use crate::facts::SimulatorFacts;
 use crate::finding::Finding;
 use crate::finding::statement::Evidence;
-use crate::internal::facts::SimulatorFacts;
 use crate::membership::{Membership, QuorumSizes};
 use crate::observe::Observe;
 use crate::property::Property;

@@ -8,8 +8,8 @@
 
 use crate::checkers::snapshots::SnapshotChunk;
 use crate::checks::Checks;
+use crate::exercised::OptionalCheck;
 use crate::finding::statement::{Evidence, Statement};
-use crate::internal::exercised::OptionalCheck;
 use crate::markers::RareEvent;
 use crate::membership::Membership;
 use crate::observe::Observe;

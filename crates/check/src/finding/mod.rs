@@ -11,14 +11,13 @@ pub mod statement;
 mod triage;
 
 use crate::cause::Cause;
+use crate::departures::Departures;
+use crate::exercised::{ExercisedChecks, OptionalCheck};
 use crate::finding::statement::Evidence;
 use crate::finding::triage::SignatureTracker;
-use crate::internal::departures::Departures;
-use crate::internal::exercised::{ExercisedChecks, OptionalCheck};
 use crate::property::{Property, PropertyClass};
 use crate::types::At;
 
-#[doc(hidden)]
 pub use crate::finding::sentence::specific_heading;
 pub use crate::finding::stall::Stall;
 

@@ -1,7 +1,7 @@
 //! Formats each structured statement in a violation report as an English sentence.
 
+use crate::ExactDuration;
 use crate::finding::statement::{Changed, Effect, Evidence, Statement};
-use crate::internal::ExactDuration;
 use crate::membership::DisplayNodeSet;
 use crate::observe::Role;
 use crate::operation::{DisplayValue, Operation};

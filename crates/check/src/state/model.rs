@@ -5,9 +5,9 @@
 //! bypassed the log can be compared with the state at its read index. The caller passes each
 //! operation once.
 
-use crate::internal::window::ForgottenHistory;
 use crate::operation::{Operation, Value};
 use crate::types::Index;
+use crate::window::ForgottenHistory;
 use std::collections::BTreeMap;
 
 /// A value of a key, and the log index at which it was written.

@@ -5,8 +5,8 @@
 //! collision. This module computes the hashes from the entries that a replica exposes, so the
 //! checkers do not rely on what a system reports about its own log.
 
-use crate::internal::window::{ForgottenHistory, Window};
 use crate::types::{Command, Entry, Index};
+use crate::window::{ForgottenHistory, Window};
 
 /// A chained hash that identifies a log prefix: all entries up to some index.
 pub(crate) type PrefixHash = u64;

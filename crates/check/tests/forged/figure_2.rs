@@ -1,8 +1,8 @@
 //! Tests the rules of figure 2 that are judged from messages and timers.
 
 use crate::harness::{Harness, append_ack, append_entries, entries, named, request_vote, vote_reply};
-use whitewater_check::internal::departures::{Departure, Departures};
-use whitewater_check::internal::facts::SimulatorFacts;
+use whitewater_check::departures::{Departure, Departures};
+use whitewater_check::facts::SimulatorFacts;
 use whitewater_check::observe::{MessageInfo, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, NodeId, Term};

@@ -1,7 +1,7 @@
 //! Tests that a step which crashes or waits for its disk is judged by its effects, as is the step that elects a leader.
 
 use crate::harness::{Harness, append_ack, append_entries, entries, named};
-use whitewater_check::internal::facts::SimulatorFacts;
+use whitewater_check::facts::SimulatorFacts;
 use whitewater_check::observe::Role;
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, NodeId, Term};

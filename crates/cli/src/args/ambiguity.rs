@@ -31,7 +31,7 @@ fn for_axis(argument: &str) -> Option<String> {
 mod tests {
     use super::*;
     use crate::args::values::parse_seeds;
-    use whitewater_campaign::internal::format_number;
+    use whitewater_campaign::format_number;
 
     #[test]
     fn count_with_thousands_separators_is_never_a_list_in_silence() {

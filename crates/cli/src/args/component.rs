@@ -4,7 +4,7 @@ use crate::args::GlobalArgs;
 use crate::project::TestedPart;
 use clap::{Args, ValueHint};
 use std::path::PathBuf;
-use whitewater_components::internal::{ComponentCommand, ComponentKind, kinds};
+use whitewater_components::{ComponentCommand, ComponentKind, kinds};
 use whitewater_report::subject::shell_quote;
 
 #[derive(Debug, Default, Args)]

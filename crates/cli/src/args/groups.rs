@@ -36,7 +36,7 @@ pub(crate) struct OverrideArgs {
     pub(crate) project: Option<Box<Project>>,
     /// How the suite's baseline scenarios are timed, if not as in the project's baseline
     #[arg(skip)]
-    pub(crate) pace: Option<whitewater_report::internal::Pace>,
+    pub(crate) pace: Option<whitewater_report::Pace>,
 }
 
 impl OverrideArgs {

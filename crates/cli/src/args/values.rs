@@ -3,7 +3,7 @@
 use std::hash::{BuildHasher, Hasher};
 use std::num::NonZeroUsize;
 use std::time::Duration;
-use whitewater_campaign::internal::format_number;
+use whitewater_campaign::format_number;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_scenario::scenario::duration;
 

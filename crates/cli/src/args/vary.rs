@@ -1,7 +1,7 @@
 //! The argument of `--vary`.
 
 use serde_json::Value;
-use whitewater_scenario::internal::VARIANT_PATH;
+use whitewater_scenario::VARIANT_PATH;
 use whitewater_scenario::scenario::setting::takes_text;
 
 /// A path and the values that it takes.

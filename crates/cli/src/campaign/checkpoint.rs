@@ -10,7 +10,6 @@ use crate::output::report_folder::ReportFolder;
 use std::io::{self, ErrorKind};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_report::failure_groups::RetryResult;
-use whitewater_report::internal::ComponentReportExt;
 use whitewater_report::merge::{conflict, unverified_reason};
 use whitewater_report::restore::restore_report;
 use whitewater_report::test_report::{Status, TestReport};

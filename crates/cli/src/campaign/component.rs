@@ -12,12 +12,11 @@ use whitewater_campaign::fuzz::CauseCounts;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
 use whitewater_check::exemptions::Exemptions;
-use whitewater_components::internal::{
+use whitewater_components::{
     ComponentCapsule, ComponentKind, ComponentResults, ComponentScenario, Examples, RunCounts, RunListener,
     ScenarioResults, SeedPlan, Target,
 };
 use whitewater_report::format::{format_number, pluralize};
-use whitewater_report::internal::ComponentReportExt;
 use whitewater_report::test_report::TestReport;
 
 pub(crate) struct ComponentPart<'a> {

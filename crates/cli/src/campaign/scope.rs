@@ -3,7 +3,7 @@
 use crate::args::{GlobalArgs, OverrideArgs};
 use crate::error::CliError;
 use crate::input::overrides::custom_default_system;
-use whitewater_components::internal::{ComponentKind, kinds};
+use whitewater_components::{ComponentKind, kinds};
 use whitewater_systems::SystemEntry;
 
 /// Returns true if the user has chosen a Raft. Otherwise a cluster would run the built-in one.

@@ -11,10 +11,10 @@ use crate::replay::capsule::into_capsule;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use whitewater_campaign::MAX_EVENTS_RECORDED_WHOLE;
 use whitewater_campaign::batch::{Overrides, RunnerFactory};
-use whitewater_campaign::capsule::{shrunk_capsule_with, small_capsule_with};
+use whitewater_campaign::capsule::{shrunk_capsule, small_capsule};
 use whitewater_campaign::group::FailureGroup;
-use whitewater_campaign::internal::MAX_EVENTS_RECORDED_WHOLE;
 use whitewater_campaign::replay::replay as replay_plan;
 use whitewater_campaign::shrink::{
     FailingCase, FailingRunSize, ShrinkOptions, ShrinkResult, needed_faults_with, shrink_with,
@@ -214,7 +214,7 @@ impl<'a> ShrinkableCapsule<'a> {
         // There is no file text if the shrunk run no longer fails when it is recorded. That can happen when
         // an external program prints extra lines, which the next run then reads as its own.
         let text = (self.shrunk_from.is_none() || is_smaller(&shrink_result)).then(|| {
-            shrunk_capsule_with(
+            shrunk_capsule(
                 &shrink_result,
                 self.property,
                 self.runner_factory,
@@ -252,7 +252,7 @@ impl<'a> ShrinkableCapsule<'a> {
 
     fn save(&self, plan: &Plan, shrunk_from: &ShrunkFrom) -> std::io::Result<()> {
         let schema_path = self.schema_path.as_deref();
-        let text = small_capsule_with(
+        let text = small_capsule(
             plan,
             self.property,
             self.runner_factory,

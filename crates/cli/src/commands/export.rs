@@ -6,8 +6,9 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{Output, eprint};
 use crate::replay::recorded_run::record_run;
+use whitewater_campaign::RunOutput;
 use whitewater_report::export::{chrome, mermaid, svg};
-use whitewater_report::internal::{RunOutput, unchecked_in_run};
+use whitewater_report::unchecked_in_run;
 use whitewater_report::{events, exemptions};
 use whitewater_systems::SystemEntry;
 

@@ -9,7 +9,7 @@ use crate::files::{is_input_file, is_stdio, read_history};
 use crate::output::{Output, eprint};
 use std::slice;
 use whitewater_report::history_import::{CheckResult, ImportedHistory, Options, ParseError, Report};
-use whitewater_report::internal::judge_history;
+use whitewater_report::judge_history;
 
 /// Runs the `whitewater judge` subcommand.
 pub(crate) fn judge(args: &JudgeArgs, global_args: &GlobalArgs) -> Result<Exit, CliError> {

@@ -17,7 +17,6 @@ use crate::replay::stored_report::capsule_seeds;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 use whitewater_report::failure_groups::RetryResult;
-use whitewater_report::internal::ComponentReportExt;
 use whitewater_report::merge::merge_reports;
 use whitewater_report::record::Record;
 use whitewater_report::restore::restore_report;

@@ -22,13 +22,12 @@ use std::iter::once;
 use std::path::{Path, PathBuf};
 use std::slice;
 use std::sync::atomic::AtomicBool;
+use whitewater_campaign::RunOutput;
 use whitewater_campaign::run::RunOptions;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_report::format::printable;
 use whitewater_report::html::campaign::{CampaignFiles, EmbeddedRuns, StoredReport, campaign_page};
 use whitewater_report::html::run_page;
-use whitewater_report::internal::RunOutput;
-use whitewater_scenario::internal::ScenarioExt;
 use whitewater_sim::run::Settings;
 use whitewater_systems::SystemEntry;
 

@@ -9,7 +9,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Arg, Command, CommandFactory, ValueHint};
 use clap_complete::{Shell, generate};
 use std::path::Path;
-use whitewater_components::internal::{MACHINE, STORE};
+use whitewater_components::{MACHINE, STORE};
 use whitewater_report::schema::reference;
 use whitewater_systems::SystemEntry;
 use whitewater_systems::bugs::planted_in;

@@ -1,7 +1,7 @@
 //! Recognises JSON files that are not scenarios. Scenario folders often contain such files, and
 //! users sometimes pass one by mistake.
 
-use whitewater_components::internal::kinds;
+use whitewater_components::kinds;
 use whitewater_scenario::predicate::closest_match;
 use whitewater_scenario::scenario::top_level_fields;
 

@@ -19,7 +19,7 @@ use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use whitewater_scenario::internal::is_too_large;
+use whitewater_scenario::is_too_large;
 use whitewater_scenario::scenario::encoding::decode;
 
 /// The largest scenario file that is read, in bytes.

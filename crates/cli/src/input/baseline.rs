@@ -9,7 +9,7 @@ use crate::project::identity::{Claim, Home, Identity};
 use crate::project::{BASELINE_FILE_NAME, Project};
 use std::path::{Path, PathBuf};
 use whitewater_campaign::atomic_file;
-use whitewater_report::internal::{Baseline, BaselineError, BaselineFile};
+use whitewater_report::{Baseline, BaselineError, BaselineFile};
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 
 /// Where the baseline of one system is kept. Other tests and other project files share the file.

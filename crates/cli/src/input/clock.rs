@@ -3,7 +3,6 @@
 //! The decision becomes the scenario's `real_time`, so every run that is saved from it keeps it.
 
 use whitewater_scenario::duration::DisplayDuration;
-use whitewater_scenario::internal::preset_of;
 use whitewater_scenario::plan::Claim;
 use whitewater_scenario::scenario::setting::Setting;
 use whitewater_scenario::scenario::{Scenario, Seeds, top_level_fields};
@@ -17,7 +16,7 @@ pub(super) fn clock_settings(scenario: &Scenario, is_built_in: bool) -> Vec<Sett
     let is_real_time = is_real_time(scenario, is_built_in);
     let mut settings = vec![format!("real_time={is_real_time}")];
     // A preset is a choice of timeouts, and refuses most others.
-    if is_real_time && preset_of(scenario).is_none() {
+    if is_real_time && scenario.preset().is_none() {
         settings.extend(own_timing_settings(scenario));
     }
     let parse = |setting: &String| Setting::parse(setting).expect("these fields take such values");

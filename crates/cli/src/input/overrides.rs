@@ -12,11 +12,11 @@ use crate::suite;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use whitewater_report::internal::Pace;
-use whitewater_scenario::internal::{ScenarioExt, parse_setting, with_source};
+use whitewater_report::Pace;
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 use whitewater_scenario::scenario::setting::{Setting, takes_text};
 use whitewater_scenario::scenario::{Diagnostic, Scenario, Severity, top_level_fields};
+use whitewater_scenario::with_source;
 use whitewater_systems::SystemEntry;
 use whitewater_systems::bugs::SYSTEM;
 
@@ -46,7 +46,7 @@ impl ScenarioOverrides {
         let (valid_settings, invalid_settings): (Vec<_>, Vec<_>) = settings
             .iter()
             .map(|argument| {
-                parse_setting(
+                Setting::parse_flag(
                     if args.varied.contains(argument) { "--vary" } else { "--set" },
                     &normalize_boolean(argument),
                 )

@@ -6,7 +6,7 @@ use crate::error::CliError;
 use crate::input::batches::load_variant;
 use crate::input::load::LoadedScenario;
 use whitewater_report::subject::{variant_setting, variant_value};
-use whitewater_scenario::internal::{MAX_VARIANTS, ScenarioExt, VARIANT_PATH, section_of};
+use whitewater_scenario::{MAX_VARIANTS, VARIANT_PATH, section_of};
 use whitewater_systems::SystemEntry;
 
 /// Adds the variants of each scenario after it.

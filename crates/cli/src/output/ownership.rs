@@ -8,7 +8,7 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::{error, fmt};
-use whitewater_components::internal::capsule_kind;
+use whitewater_components::capsule_kind;
 use whitewater_scenario::scenario::top_level_fields;
 
 /// No result has one of these extensions.

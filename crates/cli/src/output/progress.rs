@@ -11,8 +11,8 @@ use whitewater_campaign::fuzz;
 use whitewater_campaign::fuzz::Work;
 use whitewater_campaign::group::FailureGroup;
 use whitewater_check::types::Nanos;
-use whitewater_report::format::format_number;
-use whitewater_report::internal::{failure_name, format_time};
+use whitewater_report::failure_name;
+use whitewater_report::format::{format_number, format_time};
 
 /// The delay before the first plain progress line. Each later line is printed when the elapsed
 /// time has doubled.

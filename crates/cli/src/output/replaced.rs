@@ -2,7 +2,7 @@
 
 use crate::output::eprint;
 use std::path::{Path, PathBuf};
-use whitewater_report::internal::{TestReportExt, supersedes};
+use whitewater_report::supersedes;
 use whitewater_report::test_report::TestReport;
 
 /// The subfolder of the report folder that holds such reports.

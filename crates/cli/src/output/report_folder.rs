@@ -23,7 +23,6 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use whitewater_report::failure_groups::RetryResult;
-use whitewater_report::internal::ComponentReportExt;
 use whitewater_report::restore::restore_report;
 use whitewater_report::run_json::Env;
 use whitewater_report::test_report::TestReport;

@@ -9,13 +9,13 @@ use crate::program::peer::ProgramPeer;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
-use whitewater_host::internal::command_line;
-use whitewater_host::internal::{ExternalProcess, LaunchOptions};
+use whitewater_host::command_line;
+use whitewater_host::{ExternalProcess, LaunchOptions};
 use whitewater_report::subject::with_external_program;
 use whitewater_systems::SystemEntry;
 use whitewater_systems::program::{self, Peer};
 
-pub(crate) use whitewater_host::internal::{has_written_to_stderr, kill_all_programs};
+pub(crate) use whitewater_host::{has_written_to_stderr, kill_all_programs};
 
 /// The time limit for shrinking an external program's failure during a campaign.
 pub(crate) const CAMPAIGN_SHRINK_TIME_LIMIT: Duration = Duration::from_secs(15);

@@ -3,7 +3,7 @@
 use crate::output::eprint;
 use crate::program::attach::wait_for_debugger;
 use serde_json::{Map, Value};
-use whitewater_host::internal::ExternalProcess;
+use whitewater_host::ExternalProcess;
 use whitewater_systems::program::Peer;
 
 pub(super) struct ProgramPeer {

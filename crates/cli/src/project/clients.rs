@@ -7,7 +7,7 @@ use crate::files::read_generated_file;
 use crate::project::discover::walk_files;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use whitewater_clients::internal as embedded;
+use whitewater_clients as embedded;
 
 /// A path below the folder that a client was copied to, and its content.
 type EmbeddedFile = (&'static str, &'static str);

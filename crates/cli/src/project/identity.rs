@@ -12,7 +12,7 @@ use crate::project::parse::DEFAULT_REGRESSIONS_DIR;
 use crate::project::test_id::{TestId, files_with_test, words};
 use crate::project::{FILE_NAME, Project, TestedPart};
 use std::path::{Path, PathBuf, absolute};
-use whitewater_host::internal::command_line;
+use whitewater_host::command_line;
 
 /// How something that is stored relates to the code under test. The closest relation comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use whitewater_check::exemptions::Exemptions;
-use whitewater_components::internal::{ComponentKind, kinds};
+use whitewater_components::{ComponentKind, kinds};
 use whitewater_scenario::plan::{Action, CrashMode, EXTERNAL_SYSTEM, Plan};
 use whitewater_scenario::scenario::Diagnostic;
 

@@ -13,8 +13,8 @@ use whitewater_check::exemptions::{
     ExemptionSource, Exemptions, FailureFrequency, InvalidExemption, KnownFailure, Waiver,
 };
 use whitewater_check::property::Property;
-use whitewater_components::internal::kinds;
-use whitewater_host::internal::command_line;
+use whitewater_components::kinds;
+use whitewater_host::command_line;
 use whitewater_scenario::scenario::Diagnostic;
 
 /// The keys of the `[assume]` table.

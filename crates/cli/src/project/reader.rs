@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
-use whitewater_scenario::internal::find_markdown_fence;
+use whitewater_scenario::find_markdown_fence;
 use whitewater_scenario::predicate::closest_match;
 use whitewater_scenario::scenario::Diagnostic;
 

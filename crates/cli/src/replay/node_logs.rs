@@ -4,9 +4,7 @@
 use crate::output::eprint;
 use crate::program::has_written_to_stderr;
 use whitewater_campaign::batch::Batch;
-use whitewater_campaign::internal::{
-    Keep, MAX_EVENTS_RECORDED_WHOLE, RecordedDetail, SeedRequest, SeedRun, run_seed,
-};
+use whitewater_campaign::{Keep, MAX_EVENTS_RECORDED_WHOLE, RecordedDetail, SeedRequest, SeedRun, run_seed};
 use whitewater_check::property::Property;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::NodeLog;

@@ -10,7 +10,7 @@ use crate::input::systems::unsupported_message;
 use crate::output::eprint;
 use crate::replay::variant::select_variant;
 use whitewater_campaign::batch::{Batch, Overrides};
-use whitewater_campaign::internal::{SeedRequest, SeedRun, run_seed};
+use whitewater_campaign::{SeedRequest, SeedRun, run_seed};
 use whitewater_report::exemptions::notes;
 use whitewater_report::styled::{Style, StyledText};
 use whitewater_sim::replica::Unsupported;

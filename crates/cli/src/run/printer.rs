@@ -8,10 +8,9 @@ use crate::output::Output;
 use crate::output::campaign::finish_report;
 use crate::replay::node_logs::collect_node_logs;
 use whitewater_campaign::summary::Summary;
+use whitewater_report::RunOverview;
 use whitewater_report::admin_requests::admin_request_totals;
 use whitewater_report::failure::{TraceMode, failure_sections_with_logs};
-use whitewater_report::internal::totals_text;
-use whitewater_report::internal::{RunOverview, TestReportExt};
 use whitewater_report::junit;
 use whitewater_report::run_json::{CommandSummary, Document, end_line, scenario_line};
 use whitewater_report::scenario::{Verbosity, scenario_result_with_logs};
@@ -166,7 +165,7 @@ pub(super) fn final_summary(
     let summaries = &report.record.summaries;
     let mut text = StyledText::new();
     if verbosity == Verbosity::Verbose {
-        text.append(totals_text(report))
+        text.append(report.totals_text())
             .append(admin_request_totals(summaries))
             .append(report.omitted_probe_lines());
     }

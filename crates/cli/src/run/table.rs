@@ -9,7 +9,7 @@ use crate::output::Output;
 use crate::output::campaign::{finish_report, report_environment};
 use crate::run::printer::final_summary;
 use std::time::Instant;
-use whitewater_report::internal::{Comparison, TestReportExt};
+use whitewater_report::Comparison;
 use whitewater_report::junit;
 use whitewater_report::run_json::{CommandSummary, end_line, scenario_line};
 use whitewater_report::scenario::{Verbosity, scenario_result};

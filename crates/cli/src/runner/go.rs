@@ -8,8 +8,8 @@ use crate::project::test_id::go_test_functions;
 use std::path::{Path, absolute};
 use std::process::{Command, Stdio};
 use std::{env, fs, io};
-use whitewater_clients::internal::GO_PARTS;
-use whitewater_components::internal::STORE;
+use whitewater_clients::GO_PARTS;
+use whitewater_components::STORE;
 
 /// What each call of the client prints if `WHITEWATER_ANNOUNCE` is set.
 const ANNOUNCEMENT: &str = "serving Whitewater";

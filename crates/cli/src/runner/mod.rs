@@ -11,7 +11,7 @@ use crate::project::scaffold::create_gitignore;
 use crate::project::test_id::{TestId, folder_name};
 use std::path::{Path, PathBuf};
 use std::{env, fs};
-use whitewater_host::internal::command_line;
+use whitewater_host::command_line;
 
 /// The folder for the reports and executables of such tests. It hides itself from Git.
 pub(crate) const WORK_DIR: &str = ".whitewater";

@@ -7,9 +7,9 @@ use crate::output::eprint;
 use crate::output::report_folder::find_report;
 use crate::replay::stored_report::read_report;
 use std::path::{Path, PathBuf};
-use whitewater_components::internal::kinds;
+use whitewater_components::kinds;
+use whitewater_report::FailureSection;
 use whitewater_report::format::printable;
-use whitewater_report::internal::{FailureSection, TestReportExt};
 
 /// If the command's input is a campaign's folder, replaces it with the capsule of the failure that the campaign
 /// printed last. `is_default` says that the user gave no input, so that it is the default report folder.

@@ -29,7 +29,7 @@ use crate::startup::latest_failure::select_worst_failure;
 use crate::{Invocation, program, runner};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
-use whitewater_components::internal::MACHINE;
+use whitewater_components::MACHINE;
 use whitewater_report::format::printable;
 use whitewater_report::subject::shell_quote;
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;

@@ -64,10 +64,10 @@ mod tests {
     use super::*;
     use serde_json::Value;
     use whitewater_campaign::support::unsupported_parts;
-    use whitewater_report::internal::{Pace, SUITE_VERSION};
-    use whitewater_scenario::internal::{source_digest, with_source};
+    use whitewater_report::{Pace, SUITE_VERSION};
     use whitewater_scenario::plan::EXTERNAL_SYSTEM;
     use whitewater_scenario::scenario::Scenario;
+    use whitewater_scenario::{source_digest, with_source};
     use whitewater_sim::run::Settings;
     use whitewater_sim::verdict::Outcome;
 

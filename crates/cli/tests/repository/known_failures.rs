@@ -2,7 +2,7 @@
 
 use crate::REPO_ROOT;
 use toml_edit::DocumentMut;
-use whitewater_report::internal::SUITE_VERSION;
+use whitewater_report::SUITE_VERSION;
 
 #[test]
 fn every_known_failure_of_a_kit_was_counted_by_the_current_suite() {

@@ -7,7 +7,7 @@ use std::ffi::OsString;
 use std::fs;
 use std::sync::atomic::AtomicBool;
 use tempfile::TempDir;
-use whitewater_components::internal::add_kind;
+use whitewater_components::add_kind;
 use whitewater_systems::SYSTEMS;
 
 const SUMMARY: &str = "reports/latest/summary.json";
@@ -72,13 +72,12 @@ fn failure_is_explained_shrunk_and_retested_until_it_is_fixed() {
 
 #[test]
 fn regression_of_another_component_says_that_it_fails_differently() {
-    use whitewater_components::internal::{ComponentCapsule, ComponentCommand, RetestVerdict, StartSettings};
+    use whitewater_components::{ComponentCapsule, ComponentCommand, RetestVerdict, StartSettings};
     let (project, stop_flag) = (Project::new("broken"), AtomicBool::new(false));
     let saved = ComponentCapsule::parse(&project.expect("shrink toy/sums --seed 2", 0, "[7]")).unwrap();
     let command =
         ComponentCommand { line: "build", working_dir: Some(project.0.path()), source: String::new() };
-    let timeouts =
-        whitewater_host::internal::Timeouts { start: Default::default(), step: Default::default() };
+    let timeouts = whitewater_host::Timeouts { start: Default::default(), step: Default::default() };
     let target = (toy::TOY.start)(&StartSettings {
         commands: vec![Some(command)],
         timeouts,

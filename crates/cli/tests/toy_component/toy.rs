@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_check::property::Property;
-use whitewater_components::internal::*;
+use whitewater_components::*;
 
 pub(crate) static TOY: Descriptor = Descriptor {
     key: "toy",

@@ -3,7 +3,7 @@
 use crate::kind::capsule::ComponentCapsule;
 use crate::kind::component::{Component, Retest, RetestVerdict};
 use crate::kind::results::ComponentFailure;
-use whitewater_campaign::internal::printable;
+use whitewater_campaign::printable;
 use whitewater_check::exemptions::Exemptions;
 
 /// Runs one regression test on each call, in the same processes.

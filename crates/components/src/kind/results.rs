@@ -9,7 +9,7 @@ use serde_json::Value;
 use std::any::Any;
 use std::fmt::Debug;
 use std::panic::{RefUnwindSafe, UnwindSafe};
-use whitewater_campaign::internal::printable;
+use whitewater_campaign::printable;
 use whitewater_machine::internal::decimal;
 
 /// The part of the results that only one kind has: what the component declares, and what its runs exercised.

@@ -5,7 +5,7 @@ use crate::kind::target::Target;
 use crate::kind::{ClusterDisk, ComponentKind};
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
-use whitewater_host::internal::Timeouts;
+use whitewater_host::Timeouts;
 
 pub(super) type StartFn = for<'a> fn(&StartSettings<'a>) -> Result<Box<dyn Target + 'a>, ComponentError>;
 

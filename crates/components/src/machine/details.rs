@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::any::Any;
 use std::collections::BTreeMap;
-use whitewater_campaign::internal::{format_number, pluralize, printable};
+use whitewater_campaign::{format_number, pluralize, printable};
 use whitewater_machine::internal::{Declarations, Evidence, ScriptKind};
 
 /// The max number of unchanged fields that are named.

@@ -64,7 +64,7 @@ pub static MACHINE: Descriptor = Descriptor {
         },
     ],
     default_runs: 2_000,
-    protocol: whitewater_clients::internal::MACHINE_PROTOCOL,
+    protocol: whitewater_clients::MACHINE_PROTOCOL,
     capsule_format: "whitewater/machine",
     run_format: "whitewater/machine-run",
     has_overlapping_failures: false,

@@ -8,7 +8,7 @@ use crate::machine::simplify::{kills_instead_of_disk_faults, renumbered, simplif
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 use std::sync::atomic::{AtomicBool, Ordering};
-use whitewater_campaign::internal::ddmin;
+use whitewater_campaign::ddmin;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_machine::internal::{

@@ -1,6 +1,6 @@
 //! Describes the steps of a state machine's run in words.
 
-use whitewater_campaign::internal::{format_number, pluralize};
+use whitewater_campaign::{format_number, pluralize};
 use whitewater_machine::internal::{CallKind, Commit, Event, EventKind, MAX_BATCH, OTHER_TIME_ZONE, Outcome};
 
 /// The max number of characters of a command or a value. The capsule has the whole command.

@@ -6,7 +6,7 @@ use crate::store::STORE;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::any::Any;
-use whitewater_campaign::internal::{format_number, pluralize, printable};
+use whitewater_campaign::{format_number, pluralize, printable};
 use whitewater_store::Part;
 use whitewater_store::internal::{Declarations, Evidence, Scenario, Warning, untested_lines};
 

@@ -68,7 +68,7 @@ pub static STORE: Descriptor = Descriptor {
         },
     ],
     default_runs: 48,
-    protocol: whitewater_clients::internal::STORE_PROTOCOL,
+    protocol: whitewater_clients::STORE_PROTOCOL,
     capsule_format: "whitewater/store",
     run_format: "whitewater/store-run",
     has_overlapping_failures: true,

@@ -9,7 +9,6 @@ use crate::subject::{Subject, shell_quote};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use whitewater_campaign::fuzz::CauseCounts;
-use whitewater_campaign::internal::action_effects;
 use whitewater_campaign::summary::Summary;
 use whitewater_scenario::measure::{Measure, Quantity, Statistic};
 use whitewater_scenario::plan::Plan;
@@ -232,7 +231,7 @@ fn find_gap(
 ) -> Option<Gap> {
     let runs = summary.totals.runs;
     let complete_runs =
-        action_effects(causes, &subject.scenario).map_or(runs, |effects| effects.complete_runs);
+        causes.action_effects(&subject.scenario).map_or(runs, |effects| effects.complete_runs);
     let ended = runs - complete_runs;
     if recorded.had_scaled_clock(subject) {
         Some(Gap::ScaledClock)

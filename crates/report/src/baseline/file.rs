@@ -90,8 +90,8 @@ pub(super) mod values {
     use serde::de::Error;
     use serde::{Deserialize, Deserializer, Serializer};
     use std::collections::BTreeMap;
-    use whitewater_scenario::internal::parse_measure_value;
     use whitewater_scenario::measure::Statistic;
+    use whitewater_scenario::parse_measure_value;
 
     type Values = BTreeMap<Statistic, Vec<u64>>;
 

@@ -21,8 +21,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 use whitewater_campaign::summary::Summary;
-use whitewater_scenario::internal::parse_measure_value;
 use whitewater_scenario::measure::{Measure, Quantity, Statistic};
+use whitewater_scenario::parse_measure_value;
 use whitewater_scenario::scenario::Seeds;
 
 /// The number of seeds of each scenario that a baseline records, and that a test compares.

@@ -11,7 +11,7 @@ use crate::outcome::test_report::{Conclusion, TestReport};
 use crate::subject::{Subject, SystemUnderTest};
 use crate::text::format::{escape_xml, format_number, pluralize};
 use whitewater_campaign::summary::Summary;
-use whitewater_components::internal::{ComponentFailure, ComponentResults, ScenarioResults};
+use whitewater_components::{ComponentFailure, ComponentResults, ScenarioResults};
 
 /// The JUnit `time` attribute, in seconds. The value is always 0: reports must not depend on real
 /// time, and virtual time would mislead CI services that look for slow tests. The attribute cannot

@@ -15,8 +15,8 @@ use whitewater_campaign::debug::causes::{CauseLink, InFlightMessage, PendingRequ
 use whitewater_campaign::debug::command::{COMMANDS, CommandSpec};
 use whitewater_campaign::debug::paused::{PausedCluster, PausedNode};
 use whitewater_campaign::debug::{Debugger, Response, StopReason};
-use whitewater_campaign::internal::{role_name, step_at};
 use whitewater_campaign::recording::indexed_trace::begins_step;
+use whitewater_campaign::role_name;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Entry, Index, Nanos, NodeId};
 use whitewater_scenario::predicate::SyntaxError;
@@ -47,7 +47,7 @@ pub fn prompt(debugger: &Debugger) -> String {
         .map_or(String::new(), |step| format!(", modified at step {}", format_number(step)));
     format!(
         "step {}, {}{modified_suffix}> ",
-        format_number(step_at(current_stop)),
+        format_number(current_stop.step_for_goto()),
         format_duration(current_stop.time)
     )
 }

@@ -6,7 +6,7 @@
 use crate::text::markdown_table::{self, Align};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
-use whitewater_scenario::internal::join_with_or;
+use whitewater_scenario::join_with_or;
 
 /// The introduction of the scenario reference manual, which precedes the generated chapters.
 const INTRODUCTION: &str = include_str!("../scenarios.md");

@@ -20,7 +20,7 @@ use crate::subject::Subject;
 use std::collections::BTreeMap;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::Summary;
-use whitewater_scenario::internal::{VARIANT_PATH, refusal_by_product};
+use whitewater_scenario::VARIANT_PATH;
 use whitewater_scenario::measure::{Histogram, Measure, Measurements, Quantity, Statistic};
 use whitewater_sim::verdict::Verdict;
 
@@ -231,8 +231,7 @@ impl<'a> Comparison<'a> {
             name: variant.name(axes),
             variant,
             worst_item: worst_item(position),
-            is_refused:
-                refusal_by_product(&variant.subject.scenario, variant.subject.seeds.first()).is_some(),
+            is_refused: variant.subject.scenario.refusal_by_product(variant.subject.seeds.first()).is_some(),
             measurements: &variant.summary.measures,
             cells: Vec::new(),
         }));

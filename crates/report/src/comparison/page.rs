@@ -4,7 +4,6 @@ use crate::ci::markdown::label;
 use crate::comparison::{Comparison, Row};
 use crate::html::template::fill_template;
 use crate::outcome::items::ItemVerdict;
-use crate::outcome::test_report::conclusion::TestReportExt;
 use crate::outcome::test_report::{Status, TestReport};
 use crate::sections::failure::{TraceMode, all_failure_sections};
 use crate::sections::measures::format_short;

@@ -23,10 +23,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use whitewater_campaign::fuzz::CauseCounts;
 use whitewater_campaign::group::FailureGroup;
-use whitewater_campaign::internal::UncaughtErrorCounts;
-use whitewater_campaign::internal::{ActionEffects, action_effects};
 use whitewater_campaign::summary::Summary;
-use whitewater_components::internal::ComponentResults;
+use whitewater_campaign::{ActionEffects, UncaughtErrorCounts};
+use whitewater_components::ComponentResults;
 use whitewater_scenario::measure::MeasureBound;
 use whitewater_scenario::plan::Bound;
 
@@ -276,7 +275,7 @@ fn scenario_json(
         histograms: histograms.collect(),
         measure_details: measurements.details.as_ref().map(MeasureDetailsJson::new),
         per_run: PerRunHistogramsJson::from_histograms(&summary.per_run),
-        actions: action_effects(causes, &subject.scenario).cloned(),
+        actions: causes.action_effects(&subject.scenario).cloned(),
         text: subject.scenario.text().to_owned(),
         exemptions: ExemptionsJson::from_exemptions(subject.scenario.exemptions()),
     }

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::property::Property;
-use whitewater_components::internal::ComponentResults;
+use whitewater_components::ComponentResults;
 
 /// The value of the `format` field in the JSON output of a campaign.
 pub(crate) const FORMAT_NAME: &str = "whitewater/campaign";
@@ -156,7 +156,7 @@ pub(crate) fn group_json(group: &FailureGroup, capsule_path: Option<&str>) -> Fa
 }
 
 /// Formats the JSON line with the results of the state machine or the log store.
-pub(crate) fn component_line(results: &ComponentResults) -> String {
+pub fn component_line(results: &ComponentResults) -> String {
     line_with_format_header(results.kind().key, results)
 }
 

@@ -2,7 +2,7 @@
 
 use serde::Serializer;
 use serde_json::Value;
-use whitewater_components::internal::{ComponentKind, ComponentResults, kinds};
+use whitewater_components::{ComponentKind, ComponentResults, kinds};
 
 pub(crate) fn serialize<S: Serializer>(
     components: &[ComponentResults],

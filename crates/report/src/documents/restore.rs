@@ -30,17 +30,15 @@ use std::collections::BTreeMap;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::determinism::Difference;
 use whitewater_campaign::group::{FailureGroup, ShrinkSummary};
-use whitewater_campaign::internal::declare_saved_expectations;
-use whitewater_campaign::internal::set_action_effects;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ExpectationCounts, RunCount, Summary, Totals};
 use whitewater_campaign::trail::parse_label;
 use whitewater_campaign::why::Explanation;
-use whitewater_check::internal::exercised::ExercisedChecks;
+use whitewater_check::exercised::ExercisedChecks;
 use whitewater_check::markers::{Markers, all_markers};
 use whitewater_check::property::Property;
-use whitewater_components::internal::ComponentResults;
+use whitewater_components::ComponentResults;
 use whitewater_scenario::family::Family;
 use whitewater_scenario::measure::{Histogram, Measure, MeasureBound, Measurements};
 use whitewater_scenario::plan::{Bound, EXTERNAL_SYSTEM};
@@ -129,7 +127,7 @@ pub fn restore_report(
     let record = restore_campaign_record(document, command_prefix, capsule_path_of)?;
     for (subject, effects) in record.subjects.iter().zip(effects) {
         if let Some(effects) = effects {
-            set_action_effects(&mut cause_counts, &subject.scenario, effects);
+            cause_counts.set_action_effects(&subject.scenario, effects);
         }
     }
     let report = match skipped_runs {
@@ -323,7 +321,7 @@ fn restore_scenario(
     summary.measures =
         Measurements { histograms: restore_histograms(&json.measures, &document.histograms)?, details };
     summary.per_run = document.per_run.restore()?;
-    declare_saved_expectations(&mut summary, &subject.scenario, seeds.first());
+    summary.declare_saved(&subject.scenario, seeds.first());
     Ok((subject, summary))
 }
 

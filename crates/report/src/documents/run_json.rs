@@ -19,8 +19,8 @@ use crate::subject::{Subject, SystemUnderTest};
 use crate::timeline::trace::lines;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use whitewater_campaign::internal::{EvaluatedExpectation, ExpectationStatus, evaluated_expectations};
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
+use whitewater_campaign::{EvaluatedExpectation, ExpectationStatus};
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
@@ -415,7 +415,7 @@ fn expectations_json(subject: &Subject, summary: &Summary) -> Vec<ExpectationJso
             first_unmet: counts.first_unmet.map(DecimalString),
         }
     };
-    evaluated_expectations(summary, &subject.scenario).into_iter().map(expectation_json).collect()
+    summary.evaluate(&subject.scenario).expectations().map(expectation_json).collect()
 }
 
 fn violation_counts(summary: &Summary) -> Vec<ViolationCountJson> {

@@ -10,13 +10,12 @@ use crate::timeline::messages::MessageTrip;
 use crate::timeline::slice::{MAX_CAUSE_DEPTH, add_step_with_causes, relevant_messages, relevant_steps};
 use crate::timeline::trace::is_cluster_wide;
 use std::collections::BTreeSet;
-use whitewater_campaign::internal::periods;
 use whitewater_campaign::why::Line;
 use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::TimelineEntry;
 use whitewater_scenario::text::{format_duration, nodes_in_mask};
-use whitewater_sim::internal::Periods;
+use whitewater_sim::Periods;
 use whitewater_sim::trace::{Record, RecordKind};
 
 /// The maximum number of events in an overview.
@@ -88,7 +87,7 @@ impl DiagramContent {
     fn overview(run: &RunView<'_>) -> Self {
         let records = run.film.trace().records();
         let timeline = run.subject.timeline(run.verdict.seed);
-        let all_events = key_events(records, &timeline, periods(run.film));
+        let all_events = key_events(records, &timeline, run.film.periods());
         let shown_events = &all_events[..all_events.len().min(MAX_OVERVIEW_EVENTS)];
         let mut steps =
             relevant_steps(run.film, run.verdict, &elections_as_explanation(records, shown_events));
@@ -100,7 +99,7 @@ impl DiagramContent {
                 false => fault_indexes.push(event.record_index),
             }
         }
-        let mut describer = KeyEventDescriber::new(records, &timeline, &periods(run.film).actions.timeline);
+        let mut describer = KeyEventDescriber::new(records, &timeline, &run.film.periods().actions.timeline);
         let event_to_note = |event: &KeyEvent| {
             let record_index = event.record_index;
             let record = &records[record_index];

@@ -3,10 +3,9 @@
 use crate::html::records::node_numbers;
 use crate::timeline::faults::fault_label;
 use serde::Serialize;
-use whitewater_campaign::internal::{omitted, periods};
 use whitewater_campaign::recording::Recording;
 use whitewater_check::types::Nanos;
-use whitewater_sim::internal::FaultEffect;
+use whitewater_sim::FaultEffect;
 
 #[derive(Serialize)]
 pub(super) struct PeriodsJson {
@@ -35,7 +34,7 @@ struct FaultJson {
 
 impl PeriodsJson {
     pub(super) fn new(recording: &Recording) -> Self {
-        let periods = periods(recording);
+        let periods = recording.periods();
         let outages =
             periods.outages.iter().map(|outage| PeriodJson { start: outage.start, end: outage.end });
         let faults = periods.faults.iter().map(|fault| FaultJson {
@@ -46,7 +45,8 @@ impl PeriodsJson {
             needs_band: fault.end > fault.start
                 && !matches!(fault.effect, FaultEffect::Crash | FaultEffect::Partition(..)),
         });
-        let window = omitted(recording)
+        let window = recording
+            .omitted()
             .map(|omitted| PeriodJson { start: omitted.times.start, end: omitted.times.end });
         Self { outages: outages.collect(), faults: faults.collect(), window }
     }

@@ -1,7 +1,6 @@
 //! The data for the plots of a run with `capacity`: each node's lag, and each link's queue.
 
 use serde::Serialize;
-use whitewater_campaign::internal::capacity_samples;
 use whitewater_campaign::recording::Recording;
 use whitewater_check::types::{Nanos, NodeId};
 
@@ -21,7 +20,7 @@ struct SeriesJson {
 
 impl PlotsJson {
     pub(super) fn new(recording: &Recording) -> Option<Self> {
-        let samples = Some(capacity_samples(recording)).filter(|samples| !samples.is_empty())?;
+        let samples = Some(recording.capacity_samples()).filter(|samples| !samples.is_empty())?;
         let nodes = || (0..recording.nodes()).map(NodeId);
         let lags = nodes().map(|node| SeriesJson {
             name: node.to_string(),

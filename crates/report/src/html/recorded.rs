@@ -2,8 +2,9 @@
 
 use crate::html::RunView;
 use crate::subject::Subject;
+use whitewater_campaign::ExplainedRun;
+use whitewater_campaign::RunOutput;
 use whitewater_campaign::batch::{Batch, RunnerFactory};
-use whitewater_campaign::internal::{ExplainedRun, RunOutput};
 use whitewater_sim::replica::Unsupported;
 
 /// A completed run with its result, its recording and the explanation of its failure.
@@ -18,7 +19,6 @@ pub struct RecordedRun {
 /// # Errors
 ///
 /// Returns an error if the system under test does not support the scenario.
-#[doc(hidden)]
 pub fn record_for(
     mut subject: Subject,
     runner: RunnerFactory,

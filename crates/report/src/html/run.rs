@@ -22,7 +22,7 @@ use crate::timeline::slice::relevant_steps;
 use crate::timeline::trace::RecordDescriber;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
-use whitewater_campaign::internal::{ActionEffects, periods};
+use whitewater_campaign::ActionEffects;
 use whitewater_campaign::recording::Recording;
 use whitewater_campaign::recording::node_history::{LogChange, NodeHistory, NodeState};
 use whitewater_campaign::why::Line;
@@ -188,10 +188,10 @@ pub(super) fn encode_run(run: &RunView<'_>) -> String {
         disk: node_histories.iter().map(|history| history.disk.changes.len()).collect(),
     };
     let key_events = match run.story.lines.is_empty() {
-        true => key_events_of_trace(records, periods(run.film)),
+        true => key_events_of_trace(records, run.film.periods()),
         false => Vec::new(),
     };
-    let mut describer = KeyEventDescriber::new(records, &timeline, &periods(run.film).actions.timeline);
+    let mut describer = KeyEventDescriber::new(records, &timeline, &run.film.periods().actions.timeline);
     let texts = Vec::from_iter(key_events.iter().map(|event| describer.describe(event)));
     let header = build_header(
         run,
@@ -239,7 +239,7 @@ fn build_header<'a>(
         notes: notes(subject.scenario.exemptions())
             .into_iter()
             .chain(unchecked_in_run(subject, verdict))
-            .chain(no_effect_warnings(subject, &ActionEffects::of_run(&periods(recording).actions)))
+            .chain(no_effect_warnings(subject, &ActionEffects::of_run(&recording.periods().actions)))
             .collect(),
         stall: verdict.stalled.as_ref().map(|stall| property_heading(stall.property)),
         heading: (verdict.outcome() != Outcome::Held && named.is_none()).then(|| unmet_run_heading(verdict)),

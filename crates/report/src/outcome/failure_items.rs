@@ -15,7 +15,7 @@ use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::{RunCount, Summary};
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
-use whitewater_components::internal::ComponentScenario;
+use whitewater_components::ComponentScenario;
 use whitewater_scenario::plan::Claim;
 use whitewater_sim::verdict::{ExpectationKey, ExpectationKind, Verdict};
 

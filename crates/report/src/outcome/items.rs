@@ -5,7 +5,7 @@
 use crate::outcome::failure_items::FailureItem;
 use crate::outcome::status::Status;
 use serde::Serialize;
-use whitewater_components::internal::ComponentKind;
+use whitewater_components::ComponentKind;
 
 /// What the user asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

@@ -9,38 +9,14 @@ use crate::subject::{CommandOptions, Subject};
 use whitewater_campaign::group::{FailureGroup, FailureGroups};
 use whitewater_campaign::shard::Shard;
 use whitewater_check::exemptions::Exemptions;
-use whitewater_components::internal::{ComponentKind, kinds};
-
-/// Merges the results of several shards into one result. Each input comes with a name, such as a file
-/// name, for error messages.
-///
-/// # Errors
-///
-/// Returns an error if there are no records, if two records contain the same seeds, or if they do not belong to the
-/// same campaign.
-pub fn merge_records(records: Vec<(String, Record)>) -> Result<Record, String> {
-    merge_record_stream(records.into_iter().map(Ok))
-}
-
-/// Like [`merge_records`], but consumes the shard results one at a time, so that memory use does not
-/// grow with the number of shards.
-///
-/// # Errors
-///
-/// Fails in the same cases as [`merge_records`], and if the iterator yields an error.
-pub fn merge_record_stream(
-    records: impl Iterator<Item = Result<(String, Record), String>>,
-) -> Result<Record, String> {
-    let reports = records.map(|result| result.map(|(name, record)| (name, record.into())));
-    merge_reports(reports, |_| ()).map(|report| report.record)
-}
+use whitewater_components::{ComponentKind, kinds};
 
 /// Merges the test reports of several shards, whose campaign fingerprints must not conflict. Calls
 /// `warn` once if the fingerprints do not prove that all shards tested the same system.
 ///
 /// # Errors
 ///
-/// Fails in the same cases as [`merge_record_stream`].
+/// If there are no reports, if two contain the same seeds or belong to different campaigns, or if the iterator yields an error.
 pub fn merge_reports(
     mut reports: impl Iterator<Item = Result<(String, TestReport), String>>,
     warn: impl FnOnce(String),

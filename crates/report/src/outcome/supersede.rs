@@ -1,10 +1,9 @@
 //! Decides whether a campaign repeats the tests of an earlier one.
 
 use crate::outcome::test_report::TestReport;
-use crate::outcome::test_report::component::ComponentReportExt;
 use crate::subject::Subject;
 use std::collections::BTreeSet;
-use whitewater_components::internal::ComponentResults;
+use whitewater_components::ComponentResults;
 
 /// Returns true if `new` is about every scenario, system and shard that `old` is about. The code, the seeds and the
 /// budget may differ, as they do between a failure and the test of its fix.

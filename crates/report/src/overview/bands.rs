@@ -5,8 +5,8 @@ use std::ops::Range;
 use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::plan::Interference;
-use whitewater_sim::internal::{FaultEffect, FaultPeriod};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
+use whitewater_sim::{FaultEffect, FaultPeriod};
 
 /// What the `faults` lane shows of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

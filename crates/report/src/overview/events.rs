@@ -17,8 +17,8 @@ use whitewater_scenario::family::Family;
 use whitewater_scenario::plan::{Action, Plan, TimelineEntry};
 use whitewater_scenario::text::node_ranges;
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::internal::{ActionReport, FaultEffect, FaultPeriod, FaultedMessages, Periods};
 use whitewater_sim::trace::{PartitionShape, Record, RecordKind};
+use whitewater_sim::{ActionReport, FaultEffect, FaultPeriod, FaultedMessages, Periods};
 
 /// The same event on several nodes is listed once if it happens within this time.
 const MERGE_WINDOW: Nanos = 100_000_000;

@@ -24,10 +24,10 @@ use crate::text::format::{format_time, pluralize};
 use crate::text::styled::{Style, StyledText};
 use whitewater_campaign::summary::Summary;
 use whitewater_check::observe::Role;
-use whitewater_scenario::internal::{DISRUPTION_OPTION, ScenarioExt, is_set_by_preset};
+use whitewater_scenario::DISRUPTION_OPTION;
 use whitewater_scenario::plan::{ClientRetries, MEMBERS_OPTION, Plan, Quantifier};
 use whitewater_scenario::text::node_ranges;
-use whitewater_sim::internal::Periods;
+use whitewater_sim::Periods;
 use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::{ExpectationKind, ExpectationResult, RecoveryOutcome, Remark, Verdict};
 
@@ -231,7 +231,7 @@ impl<'a> RunOverview<'a> {
             (_, Some((_, effective_value))) => {
                 Some(format!("{name}={effective_value} (implied, overrides {value})"))
             }
-            (_, None) if is_set_by_preset(&self.subject.scenario, name, value) => None,
+            (_, None) if self.subject.scenario.is_set_by_preset(name, value) => None,
             (_, None) => Some(format!("{name}={value}")),
         }
     }

@@ -6,8 +6,8 @@ use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::decoded::LinkState;
-use whitewater_sim::internal::{FaultEffect, FaultPeriod};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
+use whitewater_sim::{FaultEffect, FaultPeriod};
 
 /// What a lane shows of a node. If several begin within one column, the greatest is drawn.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

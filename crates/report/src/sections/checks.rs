@@ -1,7 +1,7 @@
 //! Describes the checks that can run only if the system under test reports certain information:
 //! which Raft feature each check belongs to, and which information the check needs.
 
-use whitewater_check::internal::exercised::{ExercisedChecks, OptionalCheck};
+use whitewater_check::exercised::{ExercisedChecks, OptionalCheck};
 
 /// An optional Raft feature, such as PreVote, and the checks that test it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

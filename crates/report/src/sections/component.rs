@@ -9,7 +9,7 @@ use serde::Serialize;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use unicode_width::UnicodeWidthChar;
-use whitewater_components::internal::{ComponentFailure, ComponentKind, ComponentResults};
+use whitewater_components::{ComponentFailure, ComponentKind, ComponentResults};
 
 /// The columns of a small terminal, less the indentation of a failure's details.
 const TEXT_COLUMNS: usize = 78;

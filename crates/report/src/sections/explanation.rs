@@ -14,7 +14,7 @@ use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::{Style, StyledText, Wrap};
 use serde::{Deserialize, Serialize};
 use whitewater_campaign::finding::failure_to_report;
-use whitewater_campaign::internal::format_millis;
+use whitewater_campaign::format_millis;
 use whitewater_campaign::why::{Explanation, Line};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;

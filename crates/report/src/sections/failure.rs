@@ -14,7 +14,6 @@ use crate::text::styled::{Style, StyledText, Wrap, labeled_list};
 use crate::timeline::excerpt::{TraceExcerpt, last_log_lines};
 use crate::timeline::trace::{LogSource, TRACE_COLUMN_HEADINGS, TraceStyle, lines, styled_trace};
 use whitewater_campaign::determinism::Difference;
-use whitewater_campaign::internal::overall_misses;
 use whitewater_campaign::summary::Summary;
 use whitewater_campaign::why::Explanation;
 use whitewater_check::finding::InvariantViolation;
@@ -312,7 +311,7 @@ pub(crate) fn describe_overall_misses(subject: &Subject, summary: &Summary) -> V
             OverallMiss { key, sentence, worst_run: None }
         }
     };
-    overall_misses(summary, &subject.scenario).into_iter().map(describe).collect()
+    summary.evaluate(&subject.scenario).overall_misses().map(describe).collect()
 }
 
 /// Describes where two runs with the same seed diverge.

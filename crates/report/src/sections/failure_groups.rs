@@ -23,7 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::property::Property;
-use whitewater_sim::internal::capacity_heading;
+use whitewater_sim::capacity_heading;
 use whitewater_sim::verdict::ExpectationKind;
 
 /// A failure saved by an earlier campaign, and the result of replaying it.

@@ -12,7 +12,7 @@ use whitewater_check::finding::Finding;
 use whitewater_check::finding::specific_heading;
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::plan::Quantifier;
-use whitewater_sim::internal::capacity_heading;
+use whitewater_sim::capacity_heading;
 use whitewater_sim::verdict::{ExpectationKind, ExpectationResult, Verdict};
 
 /// The failure heading for a run that did not meet one of the scenario's `expect` assertions.

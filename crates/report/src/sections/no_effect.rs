@@ -1,11 +1,11 @@
 //! Explains why entries and chaos rules did nothing, and warns of triggers that did not wait.
 
 use crate::subject::Subject;
-use whitewater_campaign::internal::{ActionEffects, ActionPlace, IdleAction};
-use whitewater_scenario::internal::{MESSAGE_TRIGGER, ScenarioExt};
+use whitewater_campaign::{ActionEffects, ActionPlace, IdleAction};
+use whitewater_scenario::MESSAGE_TRIGGER;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::internal::NoEffect;
+use whitewater_sim::NoEffect;
 
 /// Each entry of the timeline and each chaos rule, with its path as `--set` names it.
 pub(crate) fn action_paths(scenario: &Scenario, plan: &Plan) -> impl Iterator<Item = (ActionPlace, String)> {

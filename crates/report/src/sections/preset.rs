@@ -3,13 +3,12 @@
 use crate::subject::Subject;
 use std::collections::BTreeSet;
 use whitewater_scenario::duration::DisplayDuration;
-use whitewater_scenario::internal::{preset_of, unvalidated_parts};
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
 
 /// Names the scenario's preset, with the timeouts of `plan` unless they depend on the seed. `system` is the one that ran.
 pub(crate) fn describe_preset(scenario: &Scenario, plan: &Plan, system: &str) -> Option<String> {
-    let mut text = format!("preset {}", preset_of(scenario)?);
+    let mut text = format!("preset {}", scenario.preset()?);
     if system != "whitewater" {
         text += " without its habits";
     }
@@ -30,12 +29,11 @@ pub(crate) fn describe_preset(scenario: &Scenario, plan: &Plan, system: &str) ->
 pub(crate) fn validation_notes(subjects: &[Subject]) -> impl Iterator<Item = String> {
     ["etcd", "consul"].into_iter().filter_map(move |preset| {
         let mut gaps = BTreeSet::new();
-        for subject in subjects.iter().filter(|subject| preset_of(&subject.scenario) == Some(preset)) {
+        for subject in subjects.iter().filter(|subject| subject.scenario.preset() == Some(preset)) {
             if subject.tested_system().system == "whitewater" {
-                gaps.extend(unvalidated_parts(
-                    &subject.scenario,
-                    &subject.scenario.plan(subject.seeds.first()),
-                ));
+                gaps.extend(
+                    subject.scenario.unvalidated_parts(&subject.scenario.plan(subject.seeds.first())),
+                );
             } else {
                 gaps.insert("any Raft but the built-in one".to_owned());
             }

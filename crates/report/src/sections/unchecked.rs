@@ -3,7 +3,7 @@
 use crate::sections::preset::validation_notes;
 use crate::subject::Subject;
 use std::slice;
-use whitewater_sim::internal::names_probe;
+use whitewater_sim::names_probe;
 use whitewater_sim::verdict::{ExpectationKey, ExpectationKind, ExpectationResult, Outcome, Verdict};
 
 pub(crate) const LATE_COMMITS_NOTE: &str = "`committed_at_least` was met only during the recovery check";

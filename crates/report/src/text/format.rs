@@ -1,7 +1,7 @@
 //! Formats numbers, and sanitizes or escapes untrusted text for display.
 
 use unicode_width::UnicodeWidthStr;
-use whitewater_campaign::internal as shared;
+use whitewater_campaign as shared;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::scenario::is_terminal_control;
 
@@ -74,7 +74,7 @@ pub(crate) fn first_sentence(text: &str) -> String {
 }
 
 /// Formats virtual time in few characters: `170ms`, `1.25s`, `2m05s`, `3h20m`.
-pub(crate) fn format_time(time: Nanos) -> String {
+pub fn format_time(time: Nanos) -> String {
     let (millis, seconds) = (time / 1_000_000, time / 1_000_000_000);
     let with_rest = |whole: u64, unit: char, rest: u64, rest_unit: char| match rest {
         0 => format!("{}{unit}", format_number(whole)),

@@ -9,10 +9,8 @@ use whitewater_scenario::plan::{Action, AdminRequest, ClientMessage, TimelineEnt
 use whitewater_scenario::text::{format_duration, node_ranges};
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::internal::{
-    ActionReport, ActionWait, DiskReplacementWait, InboxObstacle, SeenMessage, Sighting,
-};
 use whitewater_sim::trace::{Record, RecordKind};
+use whitewater_sim::{ActionReport, ActionWait, DiskReplacementWait, InboxObstacle, SeenMessage, Sighting};
 
 /// Describes the timeline action with the 1-based `action_number`: its effect, target nodes, duration and
 /// author's note. `target_mask` is the bitmask of the nodes that the action affected, or 0 if unknown.

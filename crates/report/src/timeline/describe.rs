@@ -1,7 +1,7 @@
 //! Describes a trace event in words, for the text trace, the export formats and the HTML run viewer.
 
 use crate::timeline::append_fields::AppendFields;
-use whitewater_campaign::internal::role_name;
+use whitewater_campaign::role_name;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_scenario::plan::Direction;
 use whitewater_scenario::text::{format_duration, format_rate, node_ranges};

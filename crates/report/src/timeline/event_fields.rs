@@ -4,7 +4,7 @@ use crate::timeline::append_fields::AppendFields;
 use serde::Serialize;
 use serde::ser::{SerializeMap, Serializer};
 use std::collections::BTreeSet;
-use whitewater_campaign::internal::role_name;
+use whitewater_campaign::role_name;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::NodeId;

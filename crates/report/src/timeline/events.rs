@@ -9,7 +9,6 @@ use crate::timeline::event_fields::{EventFields, event_name_and_fields};
 use crate::timeline::node_states::{StateFieldLookup, StateFields};
 use crate::timeline::trace::{describe_record_at, is_cluster_wide};
 use serde::Serialize;
-use whitewater_campaign::internal::periods;
 use whitewater_campaign::recording::Recording;
 use whitewater_scenario::plan::TimelineEntry;
 use whitewater_sim::decoded::LinkState;
@@ -128,8 +127,8 @@ pub fn lines_with_state<'a>(
     let timeline = subject.timeline(verdict.seed);
     let mut links = LinkState::default();
     let records = recording.trace().records();
-    let is_cut_at_start = periods(recording).chosen_cuts_at(0).next().is_some();
-    let mut next_change_at = if is_cut_at_start { 0 } else { periods(recording).next_change_of_cuts(0) };
+    let is_cut_at_start = recording.periods().chosen_cuts_at(0).next().is_some();
+    let mut next_change_at = if is_cut_at_start { 0 } else { recording.periods().next_change_of_cuts(0) };
     let events = (0..records.len()).map(move |record_index| {
         let log_lines =
             recording.log().lines_after_record(record_index).map(|line| line.text.clone()).collect();
@@ -139,8 +138,8 @@ pub fn lines_with_state<'a>(
         if time >= next_change_at
             || matches!(what, RecordKind::Partitioned(_) | RecordKind::Healed | RecordKind::Settling)
         {
-            next_change_at = periods(recording).next_change_of_cuts(time);
-            let cut_links = links.cut_links().into_iter().chain(periods(recording).chosen_cuts_at(time));
+            next_change_at = recording.periods().next_change_of_cuts(time);
+            let cut_links = links.cut_links().into_iter().chain(recording.periods().chosen_cuts_at(time));
             event.details = event.details.with_these_cut_links(cut_links.collect());
         }
         json_line(&EventJson { full: state_index.fields_at(record_index), log_lines, ..event })

@@ -3,8 +3,8 @@
 use crate::text::format::format_time;
 use whitewater_scenario::plan::{Direction, Endpoint, Interference};
 use whitewater_scenario::text::{format_rate, node_ranges};
-use whitewater_sim::internal::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages};
 use whitewater_sim::trace::{DiskState, PartitionShape};
+use whitewater_sim::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages};
 
 /// A short label for a fault in a cluster of `node_count` nodes, such as `drop n1 to n3`.
 pub(crate) fn fault_label(fault: &FaultPeriod, node_count: u8) -> String {

@@ -14,8 +14,8 @@ use whitewater_scenario::plan::TimelineEntry;
 use whitewater_scenario::text::{format_duration, nodes_in_mask};
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::internal::{ActionReport, Periods};
 use whitewater_sim::trace::{Record, RecordKind};
+use whitewater_sim::{ActionReport, Periods};
 
 /// A notable event: a fault, a timeline action, an election, or the outcome of an admin request.
 pub(crate) struct KeyEvent {

@@ -89,7 +89,6 @@ impl RecordedFailure {
     }
 
     /// The failure, if it is a stall.
-    #[doc(hidden)]
     #[must_use]
     pub fn stall(&self) -> Option<Finding> {
         let step = self.step.try_into().unwrap_or(u32::MAX);

@@ -253,3 +253,9 @@ impl RaftMessageKind {
         })
     }
 }
+
+/// The name of a message as a filter's `kind` takes it.
+#[must_use]
+pub fn kind_in_scenario(kind: observe::Kind) -> &'static str {
+    RaftMessageKind::name(kind)
+}

@@ -97,6 +97,26 @@ impl SystemConfig {
     }
 }
 
+/// An option or a bug that applies to one node only.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NodeSetting<'a> {
+    /// The node that the option or bug applies to.
+    pub node: NodeId,
+    /// The name of the option or bug without the node prefix, such as `entries_per_append`.
+    pub name: &'a str,
+    /// The name with the node prefix, such as `n3.entries_per_append`. Error messages quote this form.
+    pub full_name: &'a str,
+}
+
+impl SystemConfig {
+    /// Iterates over the per-node options, followed by the per-node bugs.
+    pub fn node_settings(&self) -> impl Iterator<Item = NodeSetting<'_>> {
+        self.names().filter_map(|full_name| {
+            split_node_prefix(full_name).map(|(node, name)| NodeSetting { node, name, full_name })
+        })
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -149,5 +169,16 @@ mod tests {
             cluster_config.with_nodes_renumbered(remap_without_n2),
             system_config(&[("a", 1), ("n2.a", 3)], Some("n2.k"))
         );
+    }
+
+    #[test]
+    fn node_settings_omit_cluster_wide_options_and_bugs() {
+        let options = ["a", "n2.a", "n64.a", "name.a"].map(|name| (name.to_owned(), 1)).into();
+        let config = SystemConfig { name: "x".to_owned(), options, bug: Some("k + n3.l".to_owned()) };
+        let expected = [
+            NodeSetting { node: NodeId(1), name: "a", full_name: "n2.a" },
+            NodeSetting { node: NodeId(2), name: "l", full_name: "n3.l" },
+        ];
+        assert_eq!(Vec::from_iter(config.node_settings()), expected);
     }
 }

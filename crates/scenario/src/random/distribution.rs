@@ -160,7 +160,6 @@ impl Distribution {
     }
 
     /// The duration that half of the samples exceed.
-    #[doc(hidden)]
     #[must_use]
     pub fn median(&self) -> Nanos {
         self.sample(1 << 31)

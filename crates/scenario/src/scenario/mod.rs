@@ -10,6 +10,7 @@ mod entries;
 pub(crate) mod from_plan;
 pub(crate) mod overrides;
 pub(crate) mod parse;
+mod queries;
 mod recover;
 mod shorthands;
 pub mod system_config;

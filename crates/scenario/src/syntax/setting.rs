@@ -161,6 +161,18 @@ impl Setting {
     pub(crate) fn as_text(&self) -> &str {
         &self.argument[self.value_range()]
     }
+
+    /// Like [`Setting::parse`], for the argument of `flag`, which all errors in it then name.
+    ///
+    /// # Errors
+    ///
+    /// If the argument is not `PATH=VALUE`.
+    pub fn parse_flag(flag: &'static str, argument: &str) -> Result<Self, Box<Diagnostic>> {
+        let mut setting =
+            Self::parse(argument).map_err(|error| Diagnostic { file: flag.to_owned(), ..*error })?;
+        setting.flag = flag;
+        Ok(setting)
+    }
 }
 
 /// Converts `.01`, which a file accepts too, and `2,000`, which reports print.
@@ -178,7 +190,6 @@ fn has_thousands(text: &str) -> bool {
 }
 
 /// Returns true if the field at this path holds free text, so that a value such as `42` or `on` stays as it is.
-#[doc(hidden)]
 #[must_use]
 pub fn takes_text(path: &str) -> bool {
     // A system's options are numbers, whatever their names.

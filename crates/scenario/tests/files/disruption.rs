@@ -1,7 +1,7 @@
 //! When `members` turns CheckQuorum on.
 
 use whitewater_check::types::NodeId;
-use whitewater_scenario::internal::members_imply_check_quorum;
+use whitewater_scenario::members_imply_check_quorum;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
 

@@ -2,8 +2,8 @@
 
 use crate::shorthands::parse;
 use serde_json::{Value, json};
-use whitewater_scenario::internal::{KNOWN_OPTIONS, from_plan};
 use whitewater_scenario::scenario::{Diagnostic, Scenario, schema};
+use whitewater_scenario::{KNOWN_OPTIONS, from_plan};
 
 fn texts(diagnostics: &[Diagnostic]) -> String {
     diagnostics

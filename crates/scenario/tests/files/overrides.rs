@@ -4,7 +4,6 @@
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use whitewater_scenario::draws::Chance;
-use whitewater_scenario::internal::ScenarioExt;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::setting::Setting;
 use whitewater_scenario::scenario::{Diagnostic, Scenario};

@@ -11,7 +11,7 @@ use crate::queue::event::{Resource, ScheduledEvent};
 use crate::record::trace::RecordKind;
 use whitewater_check::observe::MessageInfo;
 use whitewater_check::types::{Index, Nanos, NodeId};
-use whitewater_scenario::internal::format_bytes;
+use whitewater_scenario::format_bytes;
 use whitewater_scenario::text::format_duration;
 
 impl Environment {

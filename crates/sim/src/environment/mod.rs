@@ -50,7 +50,7 @@ use std::iter;
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
 use whitewater_check::checks::Checks;
-use whitewater_check::internal::facts::SimulatorFacts;
+use whitewater_check::facts::SimulatorFacts;
 use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation};

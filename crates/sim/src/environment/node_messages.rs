@@ -14,7 +14,7 @@ use crate::net::payloads::SentSlots;
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::{REPLY_RESULT_UNKNOWN, RecordDetail, RecordKind};
 use crate::sightings::SeenMessage;
-use whitewater_check::internal::facts::SimulatorFacts;
+use whitewater_check::facts::SimulatorFacts;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Index, Nanos, NodeId};
 use whitewater_scenario::plan::{MessageFilter, MessageStage};

@@ -14,7 +14,7 @@ use crate::record::admin_requests::AdminEvent;
 use crate::record::trace::{RecordDetail, RecordKind};
 use crate::sightings::SeenMessage;
 use whitewater_check::checks::ReportedTransferOutcome;
-use whitewater_check::internal::facts::SimulatorFacts;
+use whitewater_check::facts::SimulatorFacts;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageName, Observation, Role};
 use whitewater_check::statement::Changed;

@@ -7,7 +7,7 @@ use crate::node::disk::metadata::MetadataUpdate;
 use crate::queue::event::ScheduledEvent;
 use crate::record::contents::RecordContent;
 use crate::record::trace::{RecordDetail, RecordKind};
-use whitewater_check::internal::facts::SimulatorFacts;
+use whitewater_check::facts::SimulatorFacts;
 use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Command, Entry, Index, NodeId, Term};

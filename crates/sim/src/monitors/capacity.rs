@@ -7,7 +7,7 @@ use crate::verdict::{ExpectationKey, ExpectationKind, ExpectationResult};
 use crate::view::ClusterView;
 use std::collections::BTreeMap;
 use whitewater_check::types::{Index, Nanos, NodeId};
-use whitewater_scenario::internal::format_bytes;
+use whitewater_scenario::format_bytes;
 use whitewater_scenario::measure::{Histogram, Measure, MeasureBound};
 use whitewater_scenario::plan::{Bound, Plan};
 use whitewater_scenario::text::{format_duration, nodes_in_mask};

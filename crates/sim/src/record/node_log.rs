@@ -31,8 +31,7 @@ pub struct LogLine {
     pub record: usize,
     /// The text, without control characters.
     pub text: String,
-    /// The change that the line describes, if the simulator logged it for a write. Not part of the stable API.
-    #[doc(hidden)]
+    /// The change that the line describes, if the simulator logged it for a write.
     pub staged_value: Option<StagedValue>,
 }
 
@@ -54,8 +53,7 @@ pub struct NodeLog {
 }
 
 impl NodeLog {
-    /// The configuration in the committed entry at `index`, for which a trace record has no room. Not part of the stable API.
-    #[doc(hidden)]
+    /// The configuration in the committed entry at `index`, for which a trace record has no room.
     #[must_use]
     pub fn configuration_at(&self, index: Index) -> Option<Membership> {
         self.configurations.get(&index).copied()

@@ -31,12 +31,12 @@ use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use whitewater_check::departures::Departures;
 use whitewater_check::exemptions::Exemptions;
-use whitewater_check::internal::departures::Departures;
-use whitewater_check::internal::exercised::OptionalCheck;
-use whitewater_check::internal::window::ForgottenHistory;
+use whitewater_check::exercised::OptionalCheck;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
+use whitewater_check::window::ForgottenHistory;
 use whitewater_scenario::ladder::LIMITED_STEPS;
 use whitewater_scenario::plan::{Claim, Plan};
 

@@ -5,9 +5,9 @@ use crate::record::periods::Periods;
 use crate::record::trace::Record;
 use crate::record::uncaught_errors::UncaughtErrors;
 use crate::recovery::stall::UselessLeader;
+use whitewater_check::departures::Departures;
 use whitewater_check::exemptions::Cause;
-use whitewater_check::internal::departures::Departures;
-use whitewater_check::internal::exercised::ExercisedChecks;
+use whitewater_check::exercised::ExercisedChecks;
 use whitewater_check::types::Nanos;
 
 /// What a run adds to its campaign's counts and to its overview. A saved report restores none of it.

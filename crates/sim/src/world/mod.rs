@@ -68,7 +68,7 @@ use crate::world::faults::timeline::Timeline;
 use crate::world::scene::RunObserver;
 use crate::world::systems::NodeSystems;
 use crate::world::watch::ExpectationWatcher;
-use whitewater_check::internal::facts::SimulatorFacts;
+use whitewater_check::facts::SimulatorFacts;
 use whitewater_check::markers::Marker;
 use whitewater_check::observe::{Observe, Role};
 use whitewater_check::types::{At, NodeId};

@@ -53,13 +53,11 @@ pub trait RunObserver {
     }
 
     /// Returns true if [`RunObserver::stalls`] should be called however the run ends.
-    #[doc(hidden)]
     fn wants_stacks(&self) -> bool {
         false
     }
 
     /// Called before [`RunObserver::ends`] if the run has stalled, with the [`Replica::stacks`] of each node.
-    #[doc(hidden)]
     fn stalls(&mut self, _stacks: Vec<Vec<String>>) {}
 
     /// Called once more with the final cluster state, after the verdict has been computed.
@@ -92,8 +90,7 @@ pub trait ClusterState {
     /// for a node that is down.
     fn look(&self, node: NodeId) -> Observation;
 
-    /// Like [`ClusterState::look`], but includes a step that is waiting for the disk. Not part of the stable API.
-    #[doc(hidden)]
+    /// Like [`ClusterState::look`], but includes a step that is waiting for the disk.
     fn look_mid_step(&self, node: NodeId) -> Observation {
         self.look(node)
     }
@@ -128,8 +125,7 @@ pub trait ClusterState {
     fn stored(&self, node: NodeId) -> DiskContents<'_>;
 
     /// A lower bound on how many entries at the start of [`DiskContents::log`] are unchanged since the
-    /// previous call of [`RunObserver::sees`]. Not part of the stable API.
-    #[doc(hidden)]
+    /// previous call of [`RunObserver::sees`].
     fn unchanged_stored_entries(&self, _node: NodeId) -> usize {
         0
     }
@@ -175,32 +171,27 @@ pub trait ClusterState {
         &[]
     }
 
-    /// The lags and queues so far, if the scenario has `capacity`. Not part of the stable API.
-    #[doc(hidden)]
+    /// The lags and queues so far, if the scenario has `capacity`.
     fn capacity_samples(&self) -> &[CapacitySample] {
         &[]
     }
 
-    /// The outages and faults so far, if the run keeps a trace. Not part of the stable API.
-    #[doc(hidden)]
+    /// The outages and faults so far, if the run keeps a trace.
     fn periods(&self) -> Periods {
         Periods::default()
     }
 
-    /// The step, index and term of each [`Replica::log_position`] that a node has received. Not part of the stable API.
-    #[doc(hidden)]
+    /// The step, index and term of each [`Replica::log_position`] that a node has received.
     fn log_positions(&self) -> &[(u32, Index, Term)] {
         &[]
     }
 
-    /// The step and the value of each leaderCommit and acknowledged index that a node has received. Not part of the stable API.
-    #[doc(hidden)]
+    /// The step and the value of each leaderCommit and acknowledged index that a node has received.
     fn stated_indexes(&self) -> &[(u32, u32)] {
         &[]
     }
 
-    /// The node's CheckQuorum limit. Not part of the stable API.
-    #[doc(hidden)]
+    /// The node's CheckQuorum limit.
     fn step_down_limit(&self, _node: NodeId) -> Option<Nanos> {
         None
     }

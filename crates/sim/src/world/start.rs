@@ -8,7 +8,7 @@ use crate::replica::effects::Effects;
 use crate::replica::{Ability, StartState, System};
 use crate::view::Declarations;
 use crate::world::World;
-use whitewater_check::internal::facts::SimulatorFacts;
+use whitewater_check::facts::SimulatorFacts;
 use whitewater_check::observe::Observe;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::draws::KeyPurpose;

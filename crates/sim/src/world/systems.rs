@@ -10,7 +10,6 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::NodeId;
-use whitewater_scenario::internal::SystemConfigExt;
 use whitewater_scenario::per_node::split_node_prefix;
 use whitewater_scenario::plan::{
     Action, AdminRequest, LossDetection, MEMBERS_OPTION, Plan, SystemConfig, Target,

@@ -88,14 +88,12 @@ pub fn declared_options() -> &'static [String] {
 }
 
 /// The options that the program draws by itself.
-#[doc(hidden)]
 #[must_use]
 pub fn drawn_options() -> &'static [String] {
     REGISTERED_PROGRAM.get().map_or(&[], |program| &program.hello.drawn_options)
 }
 
 /// What the program's kit cannot test. Empty if it uses no kit.
-#[doc(hidden)]
 #[must_use]
 pub fn kit_limits() -> Vec<String> {
     let limits = REGISTERED_PROGRAM.get().into_iter().flat_map(|program| &program.hello.kit_limits);
@@ -103,7 +101,6 @@ pub fn kit_limits() -> Vec<String> {
 }
 
 /// Returns true if the program declares that it is compiled, and interleaves its runs.
-#[doc(hidden)]
 #[must_use]
 pub fn has_fast_steps() -> bool {
     REGISTERED_PROGRAM.get().is_some_and(|program| program.hello.compiled && program.hello.slots > 1)

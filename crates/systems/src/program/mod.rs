@@ -55,10 +55,10 @@ pub use crate::program::time_scale::{own_max_election_timeout, scales_clock};
 pub const NAME: &str = EXTERNAL_SYSTEM;
 
 /// The line protocol reference, in Markdown.
-pub const PROTOCOL_DOCS: &str = whitewater_clients::internal::PROTOCOL;
+pub const PROTOCOL_DOCS: &str = whitewater_clients::PROTOCOL;
 
 /// The Python starter files, as `(name, contents)`.
-pub const PYTHON: &[(&str, &str)] = whitewater_clients::internal::PYTHON;
+pub const PYTHON: &[(&str, &str)] = whitewater_clients::PYTHON;
 
 /// Starts the program under test, performs the `hello` handshake, and returns the program as a
 /// selectable system. `command_line` is the command as the user typed it.

@@ -6,9 +6,9 @@ use crate::whitewater::habits::{HABIT_NAMES, HabitOptions};
 use whitewater_check::types::{Command, Nanos};
 use whitewater_raft::features::Features;
 use whitewater_raft::types::{Entry, NodeId};
-use whitewater_scenario::internal::{DISRUPTION_OPTION, members_imply_check_quorum};
-use whitewater_scenario::internal::{likely_names, shared_timer_help};
 use whitewater_scenario::plan::{MEMBERS_OPTION, SystemConfig};
+use whitewater_scenario::{DISRUPTION_OPTION, members_imply_check_quorum};
+use whitewater_scenario::{likely_names, shared_timer_help};
 use whitewater_sim::effects::Sizes;
 use whitewater_sim::replica::{Ability, StartState, Unsupported};
 

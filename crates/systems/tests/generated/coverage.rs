@@ -5,7 +5,7 @@ use crate::generator::runner_for;
 use crate::run::Run;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use whitewater_scenario::internal::KNOWN_OPTIONS;
+use whitewater_scenario::KNOWN_OPTIONS;
 use whitewater_scenario::scenario::schema;
 
 /// The beginnings of the names that are not generated, each with the reason.

@@ -4,7 +4,7 @@ use crate::Finding;
 use crate::generator::runner_for;
 use crate::run::Run;
 use whitewater_scenario::plan::{Action, TimelineEntry, Trigger};
-use whitewater_sim::internal::NoEffect;
+use whitewater_sim::NoEffect;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::{Record, RecordKind, TraceRetention};
 

@@ -11,7 +11,7 @@ use whitewater_scenario::plan::MessageStage::{Delivered, Sent};
 use whitewater_scenario::plan::{
     Action, Endpoint, Interference, MessageSelector, MessageStage, MessageTrigger, Nth, Target, Trigger,
 };
-use whitewater_sim::internal::SeenMessage;
+use whitewater_sim::SeenMessage;
 use whitewater_sim::trace::{Record, RecordKind};
 
 fn message_of(record: &Record) -> Option<(MessageStage, SeenMessage)> {

@@ -7,8 +7,8 @@ use whitewater_scenario::plan::{Action, AdminRequest};
 use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::internal::{ActionReport, ActionWait, InboxObstacle, NoEffect};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
+use whitewater_sim::{ActionReport, ActionWait, InboxObstacle, NoEffect};
 
 /// An entry that has run.
 struct Entry<'a> {

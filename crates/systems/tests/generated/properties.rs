@@ -7,7 +7,7 @@ use whitewater_check::observe::Role;
 use whitewater_check::property::Property;
 use whitewater_scenario::draws::Chance;
 use whitewater_scenario::plan::{Action, Interference};
-use whitewater_sim::internal::UselessLeader;
+use whitewater_sim::UselessLeader;
 use whitewater_sim::trace::RecordKind;
 use whitewater_sim::verdict::ExpectationKind;
 

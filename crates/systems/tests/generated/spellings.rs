@@ -3,10 +3,10 @@
 use crate::file_of;
 use crate::run::Run;
 use serde_json::{Map, Value, json};
-use whitewater_scenario::internal::{KNOWN_OPTIONS, from_plan};
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::setting::Setting;
+use whitewater_scenario::{KNOWN_OPTIONS, from_plan};
 
 fn parse(text: &str) -> Scenario {
     Scenario::parse("a.json", text).unwrap_or_else(|errors| panic!("{}\n{text}", errors[0]))

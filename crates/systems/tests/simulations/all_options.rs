@@ -2,8 +2,8 @@
 
 use crate::runs::{load_scenario, run_plan};
 use std::collections::BTreeSet;
+use whitewater_scenario::KNOWN_OPTIONS;
 use whitewater_scenario::family::Family;
-use whitewater_scenario::internal::KNOWN_OPTIONS;
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::Outcome;

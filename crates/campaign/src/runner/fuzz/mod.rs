@@ -120,7 +120,6 @@ pub struct Progress {
 }
 
 /// The progress of a campaign in simulated events. The runs of two scenarios can differ a hundredfold in cost.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Work {
     /// The events of the finished runs.
@@ -244,7 +243,6 @@ impl Fuzz {
     }
 
     /// The work so far.
-    #[doc(hidden)]
     #[must_use]
     pub fn work(&self) -> Work {
         self.shared_state.work()

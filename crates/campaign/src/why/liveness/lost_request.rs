@@ -7,7 +7,7 @@ use crate::why::priority::Priority;
 use whitewater_check::finding::Finding;
 use whitewater_check::observe::Role;
 use whitewater_sim::decoded::RequestId;
-use whitewater_sim::internal::is_stalled_request;
+use whitewater_sim::is_stalled_request;
 use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {

@@ -10,8 +10,8 @@ use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::{Direction, Interference};
 use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::decoded::LinkState;
-use whitewater_sim::internal::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
+use whitewater_sim::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages};
 
 /// A sender and a receiver.
 pub(super) type Link = (NodeId, NodeId);

@@ -14,8 +14,8 @@ use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::{Direction, Interference};
 use whitewater_scenario::text::format_rate;
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::internal::{FaultEffect, FaultPeriod};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
+use whitewater_sim::{FaultEffect, FaultPeriod};
 
 /// What the cluster is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

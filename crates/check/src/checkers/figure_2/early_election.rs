@@ -5,9 +5,9 @@
 //! A node may also time out rightly, and then handle a heartbeat before it acts. So its leader must have been in steady
 //! contact for a whole min timeout.
 
+use crate::departures::Departure;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::internal::departures::Departure;
 use crate::property::Property;
 use crate::state::contacts::{Contact, Request};
 use crate::state::timeouts::Timeouts;

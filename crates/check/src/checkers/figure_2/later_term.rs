@@ -4,8 +4,8 @@
 //! may rightly ignore vote requests (thesis §4.2.3), and may handle a message late. So only AppendEntries and their
 //! replies count, once the leader is still sending a min election timeout later.
 
+use crate::departures::Departure;
 use crate::finding::Findings;
-use crate::internal::departures::Departure;
 use crate::state::timeouts::Timeouts;
 use crate::types::{At, NodeId, Term};
 

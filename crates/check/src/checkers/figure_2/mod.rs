@@ -2,7 +2,7 @@
 //! writes. The manual's `properties.md` maps every rule of that figure to its check.
 //!
 //! A departure that can lose data, or keep a healthy cluster from having a stable leader, violates a protocol invariant.
-//! Any other is a [`Departure`](crate::internal::departures::Departure), which fails nothing.
+//! Any other is a [`Departure`](crate::departures::Departure), which fails nothing.
 
 pub(crate) mod early_election;
 pub(crate) mod later_term;

@@ -3,8 +3,8 @@
 //! A grant carries the voter's own term, so it counts only if the candidate has since reached that term too. It is then
 //! the voter's one vote, for a log that held every committed entry. So it is harmless.
 
+use crate::departures::Departure;
 use crate::finding::Findings;
-use crate::internal::departures::Departure;
 use crate::types::{At, NodeId, Term};
 
 #[derive(Clone, Debug, Default)]

@@ -3,8 +3,8 @@
 //! One that answers the leader but keeps its role cannot win, because the leader has a quorum of the term's votes. So
 //! this is harmless.
 
+use crate::departures::Departure;
 use crate::finding::Findings;
-use crate::internal::departures::Departure;
 use crate::state::contacts::Contact;
 use crate::types::Term;
 

@@ -4,8 +4,8 @@
 //! The simulator's election timer shows each reset. A node's own timer is hidden, so a reset is inferred: the node waited
 //! several times as long as any node that was left alone, and it refused a vote within each timeout.
 
+use crate::departures::Departure;
 use crate::finding::Findings;
-use crate::internal::departures::Departure;
 use crate::state::timeouts::Timeouts;
 use crate::types::{At, Nanos, NodeId};
 

@@ -3,9 +3,9 @@
 
 use crate::checkers::commit_durability::nodes_with_durable_prefix;
 use crate::checkers::membership::configuration_use::ConfigHistory;
+use crate::exercised::OptionalCheck;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::internal::exercised::OptionalCheck;
 use crate::membership::Membership;
 use crate::property::Property;
 use crate::state::commits::CommittedLog;

@@ -7,9 +7,9 @@
 //! pre-vote. `stays_with_leader.rs` tracks which nodes have an active leader.
 
 use crate::checkers::stays_with_leader::LeaderStickinessChecker;
+use crate::exercised::OptionalCheck;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::internal::exercised::OptionalCheck;
 use crate::observe::{MessageInfo, Observation, Observe};
 use crate::property::Property;
 use crate::types::{At, Index, NodeId, Term};

@@ -8,10 +8,10 @@
 //! read on a follower or learner needs the same confirmations, which may be relayed through any
 //! nodes.
 
+use crate::exercised::OptionalCheck;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::history::OperationRecord;
-use crate::internal::exercised::OptionalCheck;
 use crate::membership::Membership;
 use crate::property::Property;
 use crate::state::quorums::QuorumTracker;

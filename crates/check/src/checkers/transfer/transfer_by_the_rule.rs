@@ -4,9 +4,9 @@
 //!
 //! The first rule reads the leader's own matchIndex for the target, so it is one of the checks that need `progress`.
 
+use crate::exercised::OptionalCheck;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::internal::exercised::OptionalCheck;
 use crate::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use crate::property::Property;
 use crate::types::{At, NodeId, Term};

@@ -2,10 +2,10 @@
 
 use whitewater_campaign::fuzz::Job;
 use whitewater_check::property::Property;
-use whitewater_scenario::internal::{preset_of, source_digest, with_source};
 use whitewater_scenario::plan::{Claim, ClientRetries, Plan};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_scenario::scenario::{Scenario, Seeds};
+use whitewater_scenario::{source_digest, with_source};
 use whitewater_sim::verdict::{EarlyEnd, ExpectationKey, ExpectationResult};
 
 /// Returns the run plan of a scenario, using the seed in the scenario file, or seed 1 by default.
@@ -106,7 +106,7 @@ pub(super) fn is_scenario_edited(capsule: &Scenario, scenario_job: &Job) -> bool
         }
         restore_old_defaults(&mut current, &recorded);
         let retries = recorded.client_retries;
-        let has_preset = preset_of(&scenario_job.scenario).is_some();
+        let has_preset = scenario_job.scenario.preset().is_some();
         current.disk.partial_writes &= recorded.disk.partial_writes;
         if has_preset || retries == ClientRetries::OnTimeout {
             current.client_retries = retries;

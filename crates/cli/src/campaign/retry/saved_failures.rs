@@ -19,7 +19,7 @@ use whitewater_campaign::fuzz::{FuzzOptions, Job};
 use whitewater_check::exemptions::Cause;
 use whitewater_check::property::Property;
 use whitewater_report::failure_groups::{RetriedFailure, RetryResult};
-use whitewater_report::internal::failure_name;
+use whitewater_report::failure_name;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 

@@ -97,7 +97,7 @@ impl Rng {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use whitewater_scenario::internal::from_plan;
+    use whitewater_scenario::from_plan;
     use whitewater_scenario::scenario::Scenario;
 
     fn plan_with_action(action: &str) -> Plan {

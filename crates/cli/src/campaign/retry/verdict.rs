@@ -9,7 +9,6 @@ use crate::output::progress::ProgressKind;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::fuzz::{CauseCounts, FuzzOptions, Job};
-use whitewater_campaign::internal::undecided_runs;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::exemptions::Cause;
 use whitewater_check::property::{Property, PropertyClass};
@@ -275,7 +274,7 @@ impl SavedFailure {
             Attempt::AsRecorded
                 if self.failure.is_some() && !self.tests_expectations() && !self.is_unshrunk_run() =>
             {
-                undecided_runs(summary) > 0
+                summary.undecided_runs() > 0
             }
             // An action may wait for a state that only the bug brings about.
             Attempt::AsRecorded | Attempt::OriginalSeed => {

@@ -7,7 +7,7 @@ use crate::output::eprint;
 use std::io::{IsTerminal, stdin};
 use std::path::Path;
 use std::process::Command;
-use whitewater_components::internal::SavedCalls;
+use whitewater_components::SavedCalls;
 use whitewater_report::subject::shell_quote;
 
 /// Returns when the debugger has exited.

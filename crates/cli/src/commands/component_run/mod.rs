@@ -17,10 +17,10 @@ use crate::runner::create_work_dir;
 use std::path::Path;
 use std::slice;
 use std::sync::atomic::AtomicBool;
-use whitewater_components::internal::{
+use whitewater_components::{
     ComponentCapsule, ComponentFailure, ComponentKind, MACHINE, Replay, ReplayOptions, RunInput, capsule_kind,
 };
-use whitewater_report::internal::ComponentRunReport;
+use whitewater_report::ComponentRunReport;
 
 /// Returns the component if the command's input is its capsule or scenario.
 pub(crate) fn component_of_input(command: &CliCommand) -> Option<ComponentKind> {

@@ -10,7 +10,7 @@ use crate::output::report_folder::write_and_return_path;
 use crate::output::{eprint, write_error};
 use crate::runner::WORK_DIR;
 use std::path::{Path, PathBuf};
-use whitewater_components::internal::{ComponentCapsule, ComponentKind};
+use whitewater_components::{ComponentCapsule, ComponentKind};
 
 /// What the command line asks for.
 pub(super) struct RunRequest<'a> {

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use whitewater_campaign::explore::{Search, SearchCheckpoint, SearchIdentity};
 use whitewater_check::exemptions::Exemptions;
-use whitewater_host::internal::command_line;
+use whitewater_host::command_line;
 use whitewater_sim::explore::fingerprint;
 
 /// The minimum time between two checkpoints.

@@ -11,7 +11,7 @@ use crate::output::{print_error, write_error};
 use crate::replay::capsule::explain_capsule;
 use std::path::Path;
 use whitewater_campaign::batch::RunnerFactory;
-use whitewater_campaign::capsule::{explored_capsule_with, violation_messages};
+use whitewater_campaign::capsule::{explored_capsule, violation_messages};
 use whitewater_campaign::explore::Violation;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
@@ -43,7 +43,7 @@ pub(super) fn save_capsule(
     let property = violation.finding.property;
     let description = format!("Counterexample found by `explore`: {}.", property.violation_heading());
     let Some((text, violation_step)) =
-        explored_capsule_with(&violation.plan, property, runner_factory, &description, exemptions)
+        explored_capsule(&violation.plan, property, runner_factory, &description, exemptions)
     else {
         return Err(CliError::new(
             Exit::NotReproduced,

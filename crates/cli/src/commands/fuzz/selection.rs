@@ -10,7 +10,7 @@ use crate::suite;
 use std::path::{Path, PathBuf};
 use std::slice;
 use whitewater_campaign::seeds::SeedRange;
-use whitewater_components::internal::{ComponentKind, ComponentScenario, Target, kinds};
+use whitewater_components::{ComponentKind, ComponentScenario, Target, kinds};
 
 #[derive(Default)]
 pub(super) struct Selection {

@@ -5,7 +5,7 @@ use crate::commands::list::layout::rows;
 use crate::error::CliError;
 use serde_json::Value;
 use std::path::PathBuf;
-use whitewater_scenario::internal::likely_names;
+use whitewater_scenario::likely_names;
 use whitewater_scenario::scenario::{EXAMPLES, schema};
 
 const COMMON_ACTIONS: [(&str, &str); 8] = [

@@ -14,7 +14,7 @@ use crate::source::dependency_source;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use whitewater_clients::internal as clients;
+use whitewater_clients as clients;
 use whitewater_systems::{go_files, program};
 
 /// The values of `--kit` for a state machine and for a log store.

@@ -32,7 +32,7 @@ use whitewater_report::scenario::{Verbosity, scenario_result_with_logs};
 use whitewater_report::scenario_line::Columns;
 use whitewater_report::subject::Subject;
 use whitewater_report::test_report::{Status, TestReport};
-use whitewater_sim::internal::memory;
+use whitewater_sim::memory;
 use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::Verdict;
 use whitewater_systems::SystemEntry;

@@ -12,7 +12,7 @@ use std::fs::create_dir_all;
 use std::path::{Path, PathBuf};
 use std::slice;
 use whitewater_campaign::capsule::capsule;
-use whitewater_campaign::internal::{Keep, SeedRequest};
+use whitewater_campaign::{Keep, SeedRequest};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::{ExpectationResult, Outcome};

@@ -18,10 +18,8 @@ use whitewater_campaign::fuzz::FuzzOptions;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
 use whitewater_report::format::{pluralize, printable};
-use whitewater_report::internal::{
-    BASELINE_SEEDS, Baseline, MAX_TIME_SCALE, Pace, SuiteExt, takes_part_in_baseline,
-};
 use whitewater_report::test_report::{Suite, TestReport};
+use whitewater_report::{BASELINE_SEEDS, Baseline, MAX_TIME_SCALE, Pace, takes_part_in_baseline};
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 use whitewater_sim::run::Settings;

@@ -7,7 +7,7 @@ use crate::error::CliError;
 use crate::project::{Project, TestProfile};
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::seeds::SeedRange;
-use whitewater_components::internal::{ComponentKind, Target, kinds};
+use whitewater_components::{ComponentKind, Target, kinds};
 use whitewater_scenario::plan::{Claim, EXTERNAL_SYSTEM};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_systems::program;

@@ -3,8 +3,7 @@
 
 use crate::input::batches::PreparedScenario;
 use crate::suite::FeatureProbe;
-use whitewater_campaign::internal::KIT_CHOICES;
-use whitewater_report::internal::SuiteExt;
+use whitewater_campaign::KIT_CHOICES;
 use whitewater_report::test_report::Suite;
 use whitewater_systems::{SystemEntry, program};
 

@@ -15,7 +15,6 @@ use whitewater_campaign::fuzz::{CauseCounts, FuzzOptions, Job};
 use whitewater_check::exemptions::{Cause, FailureFrequency};
 use whitewater_report::exemptions::describe_cause;
 use whitewater_report::format::{pluralize, printable};
-use whitewater_report::internal::ComponentReportExt;
 use whitewater_report::test_report::{Status, TestReport, is_absence_significant};
 
 const KNOWN_FAILURE_KEY: &str = "known_failure";

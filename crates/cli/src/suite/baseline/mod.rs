@@ -8,7 +8,7 @@
 use crate::suite::adapt::stretch_durations;
 use crate::suite::catalog::{FeatureRequirement, NEEDS_MEMBERSHIP_CHANGES, SuiteScenario};
 use serde_json::Value;
-use whitewater_report::internal::Pace;
+use whitewater_report::Pace;
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Timing};
 use whitewater_systems::{SystemEntry, program};
 

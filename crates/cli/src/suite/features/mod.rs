@@ -3,7 +3,7 @@
 //! They are too simple for most bugs of a Raft library, so a failure points to the adapter.
 
 use crate::suite::catalog::{FeatureRequirement, SuiteScenario};
-use whitewater_check::internal::exercised::OptionalCheck;
+use whitewater_check::exercised::OptionalCheck;
 
 /// A scenario that exercises one feature.
 pub(crate) struct FeatureCheck {

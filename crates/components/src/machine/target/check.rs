@@ -3,7 +3,7 @@
 use crate::kind::component::{Component, ComponentError};
 use crate::machine::explain::explain;
 use crate::machine::target::MachineTarget;
-use whitewater_campaign::internal::printable;
+use whitewater_campaign::printable;
 use whitewater_machine::internal::{CallKind, ScriptKind, Symptom, Verdict};
 
 /// Enough seeds to make every kind of call.

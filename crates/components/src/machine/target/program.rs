@@ -7,7 +7,7 @@ use crate::machine::target::recorded::RecordedReplica;
 use crate::machine::target::transcript::Transcript;
 use serde_json::json;
 use std::path::Path;
-use whitewater_host::internal::{Connection, Launcher, Timeouts};
+use whitewater_host::{Connection, Launcher, Timeouts};
 use whitewater_machine::internal::{
     CALLS_ENV_VAR, Call, Declarations, DiskReport, Ending, Host, HostError, OTHER_TIME_ZONE, Outcome,
     PROGRAM_ENV_VAR, PROTOCOL_VERSION, Placement, Request, Response, ScriptKind, engine_fingerprint,

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use whitewater_host::internal::{Connection, Recorder};
+use whitewater_host::{Connection, Recorder};
 use whitewater_machine::internal::{DiskReport, Ending};
 use whitewater_store::internal::RecordedFolder;
 

@@ -6,7 +6,7 @@ use crate::machine::cause::{causes_of, is_broken_invariant, symptom_name};
 use crate::machine::shrink::reproduce;
 use crate::machine::target::Worker;
 use crate::machine::target::example::Example;
-use whitewater_campaign::internal::pluralize;
+use whitewater_campaign::pluralize;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_machine::internal::{Conditions, Evidence, Verdict};

@@ -16,7 +16,7 @@ use crate::machine::target::sandbox::TempSandbox;
 use crate::machine::target::{MachineTarget, Worker, check, regression, replay};
 use std::sync::atomic::AtomicBool;
 use whitewater_check::exemptions::Exemptions;
-use whitewater_host::internal::CAN_RECORD;
+use whitewater_host::CAN_RECORD;
 use whitewater_machine::internal::{
     CallKind, Evidence, Exclusion, Hazard, REFERENCE_NODE, ScriptKind, Symptom, Verdict,
 };

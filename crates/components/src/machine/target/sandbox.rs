@@ -4,7 +4,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, thread};
-use whitewater_host::internal::ScratchFolder;
+use whitewater_host::ScratchFolder;
 use whitewater_machine::internal::{Sandbox, copy_folder};
 use whitewater_store::internal::DATA_FOLDER;
 

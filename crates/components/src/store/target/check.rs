@@ -2,7 +2,7 @@
 
 use crate::kind::component::{Component, ComponentError};
 use crate::store::target::StoreTarget;
-use whitewater_campaign::internal::printable;
+use whitewater_campaign::printable;
 use whitewater_store::internal::{Declarations, diagnose, explain, run_without_faults};
 
 /// Enough seeds to make every kind of request.

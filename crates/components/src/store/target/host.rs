@@ -6,9 +6,9 @@ use crate::kind::component::ComponentError;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{fs, io};
-use whitewater_host::internal::ScratchFolder;
-use whitewater_host::internal::{Connection, Launcher};
-use whitewater_host::internal::{OpenWatcher, Recorder, without_reservations};
+use whitewater_host::ScratchFolder;
+use whitewater_host::{Connection, Launcher};
+use whitewater_host::{OpenWatcher, Recorder, without_reservations};
 use whitewater_machine::internal::HostError;
 use whitewater_store::Loaded;
 use whitewater_store::internal::{

@@ -23,7 +23,7 @@ use crate::kind::target::Target;
 use crate::store::STORE;
 use crate::store::target::host::{StoreHost, StoreProgram};
 use std::sync::atomic::AtomicBool;
-use whitewater_host::internal::Launcher;
+use whitewater_host::Launcher;
 use whitewater_store::internal::{Declarations, probe_limits};
 
 /// The log store under test.
@@ -36,7 +36,7 @@ pub(crate) struct StoreTarget<'a> {
 
 pub(super) fn start<'a>(settings: &StartSettings<'a>) -> Result<Box<dyn Target + 'a>, ComponentError> {
     let command = settings.commands[0].as_ref().expect("a store has only one command");
-    if !whitewater_host::internal::CAN_RECORD {
+    if !whitewater_host::CAN_RECORD {
         let help = "run this command in a Linux container or virtual machine; to test the rest here, use a project file without `store`";
         return Err(ComponentError::usage("a log store can be tested only on Linux, on x86-64 or arm64")
             .with_help(help));

@@ -3,7 +3,7 @@
 use crate::kind::component::{Retest, RetestVerdict};
 use crate::store::target::example::{Example, cause_of};
 use crate::store::target::host::StoreHost;
-use whitewater_campaign::internal::pluralize;
+use whitewater_campaign::pluralize;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_store::internal::{Evidence, Failure, Outcome, Scenario, StoreCapsule, run_script};
 

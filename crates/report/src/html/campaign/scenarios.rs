@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use whitewater_campaign::summary::Summary;
-use whitewater_components::internal::ScenarioResults;
+use whitewater_components::ScenarioResults;
 use whitewater_scenario::measure::{Histogram, Statistic};
 
 /// The cells of the table of scenarios: name, seeds, runs and failed runs. A cluster also has means per run.

@@ -1,7 +1,7 @@
 //! The notes that suggest an assumption or a declaration.
 
 use crate::format::pluralize;
-use whitewater_campaign::internal::Advice;
+use whitewater_campaign::Advice;
 
 pub(super) fn advice_notes(advice: Advice) -> Vec<String> {
     let mut notes = Vec::new();

@@ -11,42 +11,33 @@ use crate::subject::{CommandOptions, with_project_flags};
 use crate::text::format::{format_number, pluralize, printable};
 use whitewater_campaign::shard::Shard;
 use whitewater_check::exemptions::{Cause, FailureFrequency};
-use whitewater_components::internal::{
+use whitewater_components::{
     ComponentFailure, ComponentKind, ComponentResults, RunCounts, ScenarioResults, kind_of_cause,
 };
 
-/// Access to the components' results for the `whitewater` command, kept out of the stable API.
-pub trait ComponentReportExt {
+impl TestReport {
     /// The results of each component that was tested.
-    fn components(&self) -> &[ComponentResults];
-
-    /// Replaces the path of each of the components' capsules.
-    fn map_component_capsules(&mut self, map: impl FnMut(&str) -> Option<String>);
-
-    /// Adds the results of a component. `command_prefix` starts the commands that reproduce failures.
-    fn add_component(&mut self, results: ComponentResults, command_prefix: &str);
-
-    /// How `runs` runs with this cause are recorded in a known failure, if the command has a step budget.
-    fn frequency_of(&self, cause: &Cause, runs: u64) -> Option<FailureFrequency>;
-}
-
-impl ComponentReportExt for TestReport {
-    fn components(&self) -> &[ComponentResults] {
+    #[must_use]
+    pub fn components(&self) -> &[ComponentResults] {
         &self.components
     }
 
-    fn map_component_capsules(&mut self, mut map: impl FnMut(&str) -> Option<String>) {
+    /// Replaces the path of each of the components' capsules.
+    pub fn map_component_capsules(&mut self, mut map: impl FnMut(&str) -> Option<String>) {
         self.components = self.components.drain(..).map(|results| results.map_capsules(&mut map)).collect();
     }
 
-    fn add_component(&mut self, results: ComponentResults, command_prefix: &str) {
+    /// Adds the results of a component. `command_prefix` starts the commands that reproduce failures.
+    pub fn add_component(&mut self, results: ComponentResults, command_prefix: &str) {
         let flags = CommandOptions { program: command_prefix.to_owned(), ..CommandOptions::default() }
             .project_flags();
         let command = with_project_flags(command_prefix, &flags);
         self.components.push(ComponentResults { command, flags, ..results });
     }
 
-    fn frequency_of(&self, cause: &Cause, runs: u64) -> Option<FailureFrequency> {
+    /// How `runs` runs with this cause are recorded in a known failure, if the command has a step budget.
+    #[must_use]
+    pub fn frequency_of(&self, cause: &Cause, runs: u64) -> Option<FailureFrequency> {
         match kind_of_cause(cause) {
             Some(kind) => self
                 .component(kind)

@@ -25,13 +25,10 @@ use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{Style, StyledText};
 use serde::Serialize;
 use std::collections::BTreeSet;
-use whitewater_campaign::internal::{
-    EvaluatedExpectation, ExpectationStatus, action_effects, evaluated_expectations, overall_misses,
-};
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ExpectationCounts, ScenarioStatus, Summary};
-use whitewater_scenario::internal::refusal_by_product;
-use whitewater_sim::internal::DESIGN_REASONS;
+use whitewater_campaign::{EvaluatedExpectation, ExpectationStatus};
+use whitewater_sim::DESIGN_REASONS;
 use whitewater_sim::verdict::ExpectationKind;
 
 /// The overall conclusion of a test command, serialized as the JSON field `result`.
@@ -184,7 +181,7 @@ impl TestReport {
     /// Returns the details that the command's final result line prints after the run counts.
     fn result_line_details(&self, runs: &RunCounts) -> impl Iterator<Item = String> {
         let count_unmet_expectations = |(subject, summary): &(&Subject, &Summary)| {
-            overall_misses(summary, &subject.scenario).len() as u64
+            summary.evaluate(&subject.scenario).overall_misses().count() as u64
         };
         let results = self.record.results();
         let passed_scenarios = results.iter().filter(|(subject, summary)| {
@@ -247,7 +244,7 @@ impl TestReport {
     fn open_expectations(&self) -> Vec<(ScenarioResult<'_>, EvaluatedExpectation<'_>)> {
         let mut open = Vec::new();
         for result in self.scenario_results() {
-            let expectations = evaluated_expectations(result.summary, &result.subject.scenario).into_iter();
+            let expectations = result.summary.evaluate(&result.subject.scenario).expectations();
             let is_open = |it: &EvaluatedExpectation<'_>| {
                 matches!(it.status, ExpectationStatus::Inconclusive | ExpectationStatus::NotEvaluated)
                     && result.may_leave_open(it)
@@ -341,7 +338,7 @@ impl TestReport {
         {
             notes.push(format!("in {}, {STALE_READS_NOTE}", subject.name));
         }
-        if let Some(effects) = action_effects(&self.causes, &subject.scenario) {
+        if let Some(effects) = self.causes.action_effects(&subject.scenario) {
             for (note, runs) in [
                 (LATE_COMMITS_NOTE, effects.late_commit_runs),
                 (LATE_CONDITION_NOTE, effects.late_condition_runs),
@@ -452,43 +449,19 @@ impl RunCounts {
     }
 }
 
-/// Methods of [`TestReport`] for the `whitewater` command-line tool, kept out of the stable API.
-pub trait TestReportExt {
-    /// Formats one line for each reason why runs skipped part of the liveness check. The
-    /// `DESIGN_REASONS` are left out, because the report's notes already include them.
-    #[must_use]
-    fn omitted_probe_lines(&self) -> StyledText;
-
+impl TestReport {
     /// Describes the entries and chaos rules that had no effect in any run.
     #[must_use]
-    fn warnings(&self) -> Vec<String>;
-
-    /// The failure with which the text output ends.
-    #[must_use]
-    fn worst_failure(&self) -> Option<FailureSection>;
-
-    /// In a checkpoint: the job index and seed of each run that was in progress.
-    fn cancelled_runs(&mut self) -> &mut Vec<(usize, u64)>;
-
-    /// The notes and warnings that come with the result, each with its label, for a format that shows only a table.
-    #[must_use]
-    fn remarks(&self) -> Vec<(&'static str, String)>;
-
-    /// Records that the campaign left out a part of the project.
-    fn add_untested_part(&mut self, what: &str, remedy: &str);
-}
-
-impl TestReportExt for TestReport {
-    fn warnings(&self) -> Vec<String> {
+    pub fn warnings(&self) -> Vec<String> {
         let refusals = self.predictions().iter().filter_map(|subject| {
-            let reason = refusal_by_product(&subject.scenario, subject.seeds.first())?;
+            let reason = subject.scenario.refusal_by_product(subject.seeds.first())?;
             Some(format!("{}: {reason}", subject.name))
         });
         let mut warnings = Vec::from_iter(refusals);
         warnings.dedup();
         for (subject, summary) in self.record.results() {
             // An action may have had its effect in another shard, or in a run whose effects were not saved.
-            if let Some(effects) = action_effects(&self.causes, &subject.scenario)
+            if let Some(effects) = self.causes.action_effects(&subject.scenario)
                 && effects.runs >= summary.totals.runs
                 && (self.record.shards.are_complete() || summary.is_complete() && !self.record.timed)
             {
@@ -498,28 +471,37 @@ impl TestReportExt for TestReport {
         warnings
     }
 
-    fn add_untested_part(&mut self, what: &str, remedy: &str) {
+    /// Records that the campaign left out a part of the project.
+    pub fn add_untested_part(&mut self, what: &str, remedy: &str) {
         match &mut self.suite {
             Some(suite) => suite.add_coverage_gap(what, remedy),
             None => self.not_tested.push(CoverageGap { what: what.to_owned(), remedy: remedy.to_owned() }),
         }
     }
 
-    fn remarks(&self) -> Vec<(&'static str, String)> {
+    /// The notes and warnings that come with the result, each with its label, for a format that shows only a table.
+    #[must_use]
+    pub fn remarks(&self) -> Vec<(&'static str, String)> {
         let details = Vec::from_iter(self.result_line_details(&self.run_counts()));
         let notes = self.notes().into_iter().chain(details).map(|note| ("note", note));
         notes.chain(self.warnings().into_iter().map(|warning| ("warning", warning))).collect()
     }
 
-    fn cancelled_runs(&mut self) -> &mut Vec<(usize, u64)> {
+    /// In a checkpoint: the job index and seed of each run that was in progress.
+    pub fn cancelled_runs(&mut self) -> &mut Vec<(usize, u64)> {
         &mut self.cancelled_runs
     }
 
-    fn worst_failure(&self) -> Option<FailureSection> {
+    /// The failure with which the text output ends.
+    #[must_use]
+    pub fn worst_failure(&self) -> Option<FailureSection> {
         self.failure_sections(false).into_iter().max_by_key(|section| section.severity)
     }
 
-    fn omitted_probe_lines(&self) -> StyledText {
+    /// Formats one line for each reason why runs skipped part of the liveness check. The
+    /// `DESIGN_REASONS` are left out, because the report's notes already include them.
+    #[must_use]
+    pub fn omitted_probe_lines(&self) -> StyledText {
         let mut output = StyledText::new();
         let reasons =
             self.causes.omitted_probes.keys().filter(|reason| !DESIGN_REASONS.contains(&reason.as_str()));

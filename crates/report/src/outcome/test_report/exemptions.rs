@@ -2,7 +2,6 @@
 //! known failures (failures that the project accepts until they are fixed).
 
 use crate::encoding::exemptions::KnownFailureJson;
-use crate::outcome::test_report::component::ComponentReportExt;
 use crate::outcome::test_report::{Suite, TestReport};
 use crate::sections::exemptions::{known_failure_note, known_failure_toml, waiver_note};
 use crate::subject::Subject;

@@ -5,7 +5,6 @@
 
 use crate::outcome::failure_items::FailureItem;
 use crate::outcome::items::{Item, ItemKind};
-use crate::outcome::test_report::component::ComponentReportExt;
 use crate::outcome::test_report::suite_version::{SUITE_VERSION, counted_in_suite, first_suite_version};
 use crate::outcome::test_report::{Regression, RegressionStatus, Status, TestReport};
 use crate::sections::exemptions::describe_cause;

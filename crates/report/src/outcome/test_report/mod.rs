@@ -27,16 +27,18 @@ use crate::baseline::comparison::BaselineComparison;
 use crate::outcome::identity::Identity;
 use crate::outcome::items::{Item, ItemKind, ItemPlace};
 use crate::outcome::record::{Record, Shards};
+use crate::sections::totals::{sum_totals, totals_of_scenarios};
 use crate::subject::Subject;
+use crate::text::styled::StyledText;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
+use whitewater_campaign::Advice;
 use whitewater_campaign::fuzz::CauseCounts;
-use whitewater_campaign::internal::Advice;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::exemptions::Exemptions;
-use whitewater_components::internal::ComponentResults;
+use whitewater_components::ComponentResults;
 
 /// The results of a CLI command, with everything that decides whether the command passed.
 #[derive(Clone, Debug)]
@@ -56,7 +58,6 @@ pub struct TestReport {
     /// The seed that originally found the failure in each explained capsule (saved failing run), keyed
     /// by path. It differs from the failure group's seed if a previously saved capsule was used instead
     /// of the group's own run. Empty in a report that was loaded from JSON.
-    #[doc(hidden)]
     pub capsule_seeds: BTreeMap<String, u64>,
     /// The profile, step budget and first seed of `whitewater test`. `None` for other commands.
     pub(crate) suite: Option<Suite>,
@@ -74,7 +75,6 @@ pub struct TestReport {
     /// accept the failures.
     pub suggests_known_failures: bool,
     /// What further runs have shown about the failures.
-    #[doc(hidden)]
     pub advice: Advice,
     /// For each scenario, the number of seeds skipped because the system does not support them.
     pub(crate) skipped_runs: Vec<u128>,
@@ -221,6 +221,12 @@ impl TestReport {
                 requested_run_count.saturating_sub(summary.totals.runs.into())
             },
         )
+    }
+
+    /// Formats the totals over all runs of a report.
+    #[must_use]
+    pub fn totals_text(&self) -> StyledText {
+        totals_of_scenarios(&sum_totals(&self.record.summaries), &self.record.subjects)
     }
 }
 

@@ -11,8 +11,8 @@ use crate::text::format::{format_number, pluralize, printable};
 use std::collections::BTreeSet;
 use whitewater_campaign::fuzz::CauseOccurrences;
 use whitewater_campaign::shard::Shard;
-use whitewater_check::internal::departures::Departure;
-use whitewater_check::internal::exercised::OptionalCheck;
+use whitewater_check::departures::Departure;
+use whitewater_check::exercised::OptionalCheck;
 use whitewater_check::property::Property;
 
 /// The properties that apply only when an optional Raft feature, such as PreVote, is enabled. They

@@ -5,7 +5,6 @@ use crate::outcome::items::Item;
 use crate::outcome::test_report::{Regression, Regressions, Status, TestReport};
 use crate::subject::SystemUnderTest;
 use crate::text::format::pluralize;
-use whitewater_campaign::internal::undecided_runs;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
 
@@ -98,7 +97,8 @@ impl Part for Cluster {
     }
 
     fn run_counts(&self, report: &TestReport) -> Option<PartRuns> {
-        let (undecided, hung) = (report.sum_over_scenarios(undecided_runs), report.record.hung.len() as u64);
+        let (undecided, hung) =
+            (report.sum_over_scenarios(Summary::undecided_runs), report.record.hung.len() as u64);
         let failed_or_undecided =
             report.sum_over_scenarios(|summary| summary.violated.saturating_add(summary.unmet));
         Some(PartRuns {

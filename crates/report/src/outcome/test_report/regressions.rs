@@ -60,7 +60,6 @@ pub struct Regression {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heading: Option<String>,
     /// The state machine or log store that failed, if the command ran none of its scenarios.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub component: Option<String>,
     /// The details of the violation of `property`, one line of text each.

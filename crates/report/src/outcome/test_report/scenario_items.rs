@@ -7,15 +7,11 @@ use crate::sections::no_effect::{action_paths, explain_no_effect};
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use std::collections::BTreeSet;
-use whitewater_campaign::internal::{
-    ActionEffects, ActionPlace, EvaluatedExpectation, ExpectationStatus, IdleAction, action_effects,
-    evaluated_expectations,
-};
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
-use whitewater_scenario::internal::ScenarioExt;
+use whitewater_campaign::{ActionEffects, ActionPlace, EvaluatedExpectation, ExpectationStatus, IdleAction};
 use whitewater_scenario::plan::Plan;
-use whitewater_sim::internal::NoEffect;
+use whitewater_sim::NoEffect;
 use whitewater_sim::verdict::{ExpectationKey, unmet_cause};
 
 const LEFT_TO_MERGE: &str = "`merge` decides it";
@@ -52,7 +48,7 @@ impl ScenarioResult<'_> {
         let has_passed = scenario.status == Status::Passed && self.summary.totals.runs > 0;
         let mut items = vec![scenario];
         let mut keys = BTreeSet::new();
-        for expectation in evaluated_expectations(self.summary, &self.subject.scenario) {
+        for expectation in self.summary.evaluate(&self.subject.scenario).expectations() {
             // The other keys are the simulator's own checks, which the scenario's item covers.
             if expectation.key.kind().is_declared() && keys.insert(expectation.key) {
                 items.extend(self.expectation_item(&expectation, has_passed));
@@ -203,7 +199,9 @@ impl ScenarioResult<'_> {
 
     /// What the faults did, if that is known of every run. The reports of some releases do not say.
     fn effects(&self) -> Option<&ActionEffects> {
-        action_effects(&self.report.causes, &self.subject.scenario)
+        self.report
+            .causes
+            .action_effects(&self.subject.scenario)
             .filter(|effects| effects.runs >= self.summary.totals.runs)
     }
 

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;
-use whitewater_check::internal::exercised::OptionalCheck;
+use whitewater_check::exercised::OptionalCheck;
 use whitewater_check::markers::all_markers;
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::Quantifier;
@@ -153,29 +153,20 @@ impl Suite {
     }
 }
 
-/// Methods of [`Suite`] for the `whitewater` command-line tool, kept out of the stable API.
-pub trait SuiteExt {
+impl Suite {
     /// Records that `--only` left out this many scenarios.
-    fn filter(&mut self, scenario_count: u64);
-
-    /// Records that a kit hosts the Raft.
-    fn mark_as_kit(&mut self);
-
-    /// Makes the suite fail if it is clearly worse than `baseline`, whose scenarios must run unless they are `left_out`.
-    fn compare_with(&mut self, baseline: Baseline, left_out: Vec<String>);
-}
-
-impl SuiteExt for Suite {
-    fn filter(&mut self, scenario_count: u64) {
+    pub fn filter(&mut self, scenario_count: u64) {
         self.filtered = true;
         self.add_coverage_gap(pluralize(scenario_count, "other scenario"), "run without --only");
     }
 
-    fn mark_as_kit(&mut self) {
+    /// Records that a kit hosts the Raft.
+    pub fn mark_as_kit(&mut self) {
         self.is_kit = true;
     }
 
-    fn compare_with(&mut self, baseline: Baseline, left_out: Vec<String>) {
+    /// Makes the suite fail if it is clearly worse than `baseline`, whose scenarios must run unless they are `left_out`.
+    pub fn compare_with(&mut self, baseline: Baseline, left_out: Vec<String>) {
         self.baseline = Some(baseline);
         self.left_out_of_baseline = left_out;
     }

@@ -1,7 +1,7 @@
 //! The version of the suite, which tells whether an upgrade has outdated a known failure.
 
 use whitewater_check::exemptions::{Cause, KnownFailure};
-use whitewater_components::internal::kind_of_cause;
+use whitewater_components::kind_of_cause;
 
 /// The version of the suite and of the checks. A test says when to raise it.
 pub const SUITE_VERSION: u64 = 5;

@@ -2,7 +2,6 @@
 
 use crate::outcome::items::{ItemKind, ItemVerdict};
 use crate::outcome::record::Record;
-use crate::outcome::test_report::conclusion::TestReportExt;
 use crate::outcome::test_report::{Regressions, Status, TestReport};
 use crate::sections::activity::activity_lines;
 use crate::sections::admin_requests::admin_request_totals;
@@ -18,7 +17,6 @@ use crate::sections::totals::{sum_totals, totals_of_scenarios};
 use crate::text::format::{pluralize, printable};
 use crate::text::styled::{Style, StyledText};
 use std::slice;
-use whitewater_campaign::internal::recovery_crashes;
 
 impl TestReport {
     /// Formats what was tested, the failures (worst last) and the result.
@@ -55,7 +53,7 @@ impl TestReport {
             output.append(self.brief_coverage_lines());
         } else {
             if self.status() == Status::Passed && !is_quiet {
-                output.append(activity_lines(summaries, recovery_crashes(&self.causes)));
+                output.append(activity_lines(summaries, self.causes.recovery_crashes()));
             }
             // What is untested does not matter until the failure is fixed.
             if verbose || sections.is_empty() {

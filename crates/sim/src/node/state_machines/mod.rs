@@ -18,9 +18,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::iter::Peekable;
 use std::ops::RangeInclusive;
 use whitewater_check::checks::{Checks, StateMachineState};
-use whitewater_check::internal::window::Window;
 use whitewater_check::operation::{Operation, Value};
 use whitewater_check::types::{Command, Index, NodeId};
+use whitewater_check::window::Window;
 
 /// The state machines of all nodes.
 #[derive(Debug, Default)]

@@ -13,7 +13,7 @@ use crate::view::ClusterView;
 use crate::view::health::format_node_set;
 use whitewater_check::finding::Finding;
 use whitewater_check::types::{At, NodeId};
-use whitewater_scenario::internal::format_bytes;
+use whitewater_scenario::format_bytes;
 use whitewater_scenario::text::{format_duration, nodes_in_mask};
 
 /// From this number on, repetition is a cause and not bad luck.

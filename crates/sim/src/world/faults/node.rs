@@ -16,7 +16,7 @@ use crate::replica::{Ability, ElectionTimer, System, lacks_persistence};
 use crate::view::faults::DiskWipe;
 use crate::world::World;
 use crate::world::faults::lifetime;
-use whitewater_check::internal::facts::SimulatorFacts;
+use whitewater_check::facts::SimulatorFacts;
 use whitewater_check::markers::{Marker, RareEvent};
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::{Nanos, NodeId};

@@ -4,7 +4,7 @@ use crate::whitewater::wire::Relayed;
 use whitewater_check::types::Nanos;
 use whitewater_raft::features::Habits;
 use whitewater_scenario::draws::mix;
-use whitewater_sim::internal::Transport;
+use whitewater_sim::Transport;
 use whitewater_sim::replica::{StartState, Unsupported};
 
 /// The names of the options. `docs/reference/deployments.md` describes them, with their sources.

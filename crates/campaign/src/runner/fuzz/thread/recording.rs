@@ -15,7 +15,7 @@ use crate::seed::{Keep, SeedRequest, run_seed_on};
 use std::sync::atomic::Ordering;
 use whitewater_check::property::Property;
 use whitewater_scenario::plan::Plan;
-use whitewater_sim::internal::memory;
+use whitewater_sim::memory;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::{Outcome, Verdict};

@@ -12,7 +12,7 @@ use crate::project::identity::{Home, Identity};
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use whitewater_components::internal::ComponentCapsule;
+use whitewater_components::ComponentCapsule;
 use whitewater_scenario::scenario::Scenario;
 
 /// The subfolder in which each test of a test runner has a folder of its own, as does each of several project files.

@@ -21,11 +21,11 @@ use whitewater_campaign::batch::RunnerFactory;
 use whitewater_campaign::capsule::{resolved_scenario, single_run_plan};
 use whitewater_campaign::fuzz::{FuzzOptions, Job};
 use whitewater_check::exemptions::{Cause, Exemptions};
-use whitewater_components::internal::{
+use whitewater_components::{
     ComponentCapsule, ComponentKind, FailedRegression, RegressionRunner, RetestVerdict, Target,
 };
+use whitewater_report::component_failure_name;
 use whitewater_report::format::pluralize;
-use whitewater_report::internal::component_failure_name;
 use whitewater_report::subject::CommandOptions;
 use whitewater_report::test_report::{Regression, RegressionStatus, Regressions, TestReport};
 use whitewater_scenario::plan::{Claim, FEATURE_OPTIONS, Plan};

@@ -11,7 +11,7 @@ use crate::files::read;
 use crate::project::discover::{MAX_DIR_ENTRIES_TO_SCAN, walk_folders};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use whitewater_clients::internal::{GO_LAB, GO_LAUNCHER};
+use whitewater_clients::{GO_LAB, GO_LAUNCHER};
 use whitewater_report::subject::shell_quote;
 
 /// The files that the launcher runs, as its source has it.

@@ -9,7 +9,7 @@ use crate::error::CliError;
 use crate::files::read;
 use crate::project::discover::{MAX_DIR_ENTRIES_TO_SCAN, walk_files};
 use std::path::{Path, PathBuf};
-use whitewater_clients::internal as clients;
+use whitewater_clients as clients;
 use whitewater_report::subject::shell_quote;
 
 const BUILD_FILES: [&str; 3] = ["pom.xml", "build.gradle", "build.gradle.kts"];

@@ -5,7 +5,7 @@ use super::{assert_contains, assert_exit, text_after_prefix};
 use crate::common::temp_dir_with;
 use std::fs;
 use std::path::Path;
-use whitewater_report::internal::SUITE_VERSION;
+use whitewater_report::SUITE_VERSION;
 
 const TEST_COMMAND: &str = "test --budget 100000 --no-shrink";
 

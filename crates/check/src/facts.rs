@@ -3,7 +3,7 @@
 use crate::observe::Observe;
 use crate::types::{At, Entry, Index, Nanos, NodeId, Term};
 
-/// The inputs of [`Checks`](crate::checks::Checks) that are not part of the stable API. Without the timing, no rule about
+/// The inputs of [`Checks`](crate::checks::Checks) that only some rules need. Without the timing, no rule about
 /// timers is checked.
 pub trait SimulatorFacts {
     /// Sets the scenario's min election timeout and heartbeat interval, until the next reset.
