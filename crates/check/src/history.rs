@@ -6,7 +6,7 @@
 //! and the result.
 
 use crate::operation::{Operation, Value};
-use crate::types::{At, Command, Index, Nanos};
+use crate::types::{At, Command, Index};
 use crate::window::{ForgottenHistory, Window};
 
 /// Stands for the position of a forgotten operation that follows a retained one of its session.
@@ -154,11 +154,6 @@ impl History {
     #[inline]
     pub(crate) fn is_latest_in_session(&self, command: Command) -> bool {
         command.serial() == self.last_serial(command.client())
-    }
-
-    /// Returns true if a client has sent the command, even if it is forgotten.
-    pub(crate) fn was_invoked(&self, command: Command) -> bool {
-        (1..=self.last_serial(command.client())).contains(&command.serial())
     }
 
     #[inline]

@@ -20,6 +20,7 @@ mod bytes;
 pub mod duration;
 mod file;
 pub mod ladder;
+mod migrate;
 mod model;
 pub mod predicate;
 mod random;

@@ -38,12 +38,7 @@ pub(crate) struct CapacitySpec {
 }
 
 impl CapacitySpec {
-    pub(crate) fn resolve(
-        &self,
-        sampler: &mut Sampler,
-        path: &JsonPath<'_>,
-        is_capsule: bool,
-    ) -> CapacityPlan {
+    pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> CapacityPlan {
         let default = CapacityPlan::default();
         CapacityPlan {
             command_size: sampler
@@ -58,7 +53,7 @@ impl CapacitySpec {
                 .unwrap_or(default.link_buffer),
             overtaking: sampler
                 .sample_field(path, "overtaking", &self.overtaking)
-                .map_or(!is_capsule, bool::from_number),
+                .map_or(default.overtaking, bool::from_number),
             disk_rate: sampler.sample_field(path, "disk_rate", &self.disk_rate),
             apply_time: sampler.sample_field(path, "apply_time", &self.apply_time).unwrap_or(0),
             snapshot_time: sampler.sample_field(path, "snapshot_time", &self.snapshot_time).unwrap_or(0),

@@ -185,19 +185,7 @@ pub(crate) struct ScenarioFile {
 impl ScenarioFile {
     /// How the clients look for the leader.
     pub(crate) fn retries(&self) -> ClientRetries {
-        // Such a file relies on one particular run, which another client would change. Those that do not name
-        // their client were written for `on_timeout`.
-        let needs_its_run =
-            |expectation| matches!(expectation, &Expectation::Violates(_) | &Expectation::Sometimes(_));
-        // That client can hide an outage, so a bound never gets it by default.
-        let has_bound = self.expect.iter().any(|expectation| matches!(expectation, Expectation::Measured(_)));
-        let is_saved_run = self.found.is_some()
-            || self.seeds == SeedMode::Fixed && self.expect.iter().any(needs_its_run) && !has_bound;
-        self.client_retries.unwrap_or(if is_saved_run {
-            ClientRetries::OnTimeout
-        } else {
-            ClientRetries::Backoff
-        })
+        self.client_retries.unwrap_or(ClientRetries::Backoff)
     }
 
     /// Adds each measure that has a bound to those that are recorded.
@@ -209,10 +197,6 @@ impl ScenarioFile {
                 self.measure.push(bound.what);
             }
         }
-    }
-
-    pub(crate) fn composes_faults(&self) -> bool {
-        self.compose_faults.unwrap_or(self.found.is_none())
     }
 
     /// Iterates over the scripted actions in the timeline, followed by the random faults in `chaos`.

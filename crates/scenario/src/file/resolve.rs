@@ -84,12 +84,13 @@ impl ScenarioFile {
             chaos: resolve_each(&self.chaos, &root_path.field("chaos"), |chaos_spec, path| {
                 chaos_spec.resolve(sampler, path)
             }),
-            capacity: self.capacity.as_ref().map(|capacity| {
-                capacity.resolve(sampler, &root_path.field("capacity"), self.found.is_some())
-            }),
+            capacity: self
+                .capacity
+                .as_ref()
+                .map(|capacity| capacity.resolve(sampler, &root_path.field("capacity"))),
             client_retries: self.retries(),
             geography,
-            compose_faults: self.composes_faults(),
+            compose_faults: self.compose_faults.unwrap_or(true),
             allow_stale_reads: self.allow_stale_reads,
             measures: self.measure.clone(),
             outage_threshold: self.outage_threshold.map_or(DEFAULT_OUTAGE_THRESHOLD, |threshold| threshold.0),

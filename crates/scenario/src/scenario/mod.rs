@@ -29,7 +29,6 @@ pub use parse::{TopLevelField, top_level_fields};
 use crate::file::capsule::RecordedFailure;
 use crate::file::expect::Expectation;
 use crate::file::names::PropertyName;
-use crate::file::random_value::MaybeRandom;
 use crate::file::{ScenarioFile, SeedMode};
 use crate::model::plan::Plan;
 use crate::scenario::parse::ParsedFile;
@@ -228,12 +227,6 @@ impl Scenario {
     /// are kept instead. A scenario that is not a capsule is unchanged.
     #[must_use]
     pub fn expect_recorded_failure(mut self) -> Self {
-        // The defaults depend on the fields that change here.
-        self.file.client_retries = Some(self.file.retries());
-        self.file.compose_faults = Some(self.file.composes_faults());
-        if let Some(capacity) = &mut self.file.capacity {
-            capacity.overtaking.get_or_insert(MaybeRandom::Constant(self.file.found.is_none()));
-        }
         if let Some(failure) = self.file.found.take().filter(|failure| !failure.is_unmet_expectation()) {
             self.file.expect = vec![Expectation::Violates(PropertyName(failure.property))];
         }

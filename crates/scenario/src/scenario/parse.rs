@@ -9,6 +9,7 @@ use crate::advice;
 use crate::file::ScenarioFile;
 use crate::file::pasted;
 use crate::file::references::read_references;
+use crate::migrate::write_implied_settings;
 use crate::scenario::entries;
 use crate::scenario::overrides::{Overrider, VARIANT_PATH, variant_names};
 use crate::scenario::recover::Repairer;
@@ -201,6 +202,7 @@ fn deserialize_and_validate(text: &mut PatchedText) -> (Option<(ScenarioFile, Js
     let mut parsed_file = repairer.deserialize();
     let (mut problems, repairs) = repairer.into_parts();
     if let Some((file, span_tree)) = &mut parsed_file {
+        write_implied_settings(file);
         read_references(file, text.text(), span_tree);
         problems.extend(find_errors(file, text.text(), span_tree, &repairs));
         if problems.iter().all(|problem| problem.severity == Severity::Warning) {
