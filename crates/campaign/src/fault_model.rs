@@ -38,7 +38,8 @@ fn with_safe_leases(plan: &Plan) -> Plan {
     let mut slowest_rate = MILLION.saturating_sub(drift_ppm);
     let mut fastest_rate = MILLION + drift_ppm;
     let choices = plan.chaos.iter().flat_map(|chaos| &chaos.pick).filter(|choice| choice.weight > 0);
-    for action in plan.timeline.iter().map(|entry| &entry.act).chain(choices.map(|choice| &choice.act)) {
+    for action in plan.timeline.iter().map(|entry| &entry.action).chain(choices.map(|choice| &choice.action))
+    {
         if let Action::Drift(_, rate) = *action {
             slowest_rate = slowest_rate.min(rate.into());
             fastest_rate = fastest_rate.max(rate.into());
@@ -59,9 +60,9 @@ pub(crate) fn without_jumps(plan: &Plan) -> Plan {
 
 fn without_actions(plan: &Plan, is_removed: impl Fn(&Action) -> bool) -> Plan {
     let mut restricted = plan.clone();
-    restricted.timeline.retain(|entry| !is_removed(&entry.act));
+    restricted.timeline.retain(|entry| !is_removed(&entry.action));
     for choice in restricted.chaos.iter_mut().flat_map(|rule| &mut rule.pick) {
-        if is_removed(&choice.act) {
+        if is_removed(&choice.action) {
             choice.weight = 0;
         }
     }

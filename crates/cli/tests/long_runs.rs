@@ -114,20 +114,20 @@ fn lean_recording_has_the_logs_of_every_step() {
             record_lean(runner.as_mut(), plan.clone(), &settings, u32::MAX, RecordedDetail::States).unwrap();
         let is_leaner = (0..3).map(NodeId).any(|node| lean.history(node) != full.history(node));
         assert_eq!(is_leaner, faults == RESTARTS_WITH_SNAPSHOTS);
-        let mut moment = 0;
+        let mut frame = 0;
         let observer = move |cluster: &dyn ClusterState| {
             for node in (0..3).map(NodeId) {
                 let durable_log = Vec::from_iter((1..).map_while(|index| cluster.stored_entry(node, index)));
-                assert_eq!(lean.history(node).disk.entries_at(moment), durable_log, "{node} at {moment}");
+                assert_eq!(lean.history(node).disk.entries_at(frame), durable_log, "{node} at {frame}");
                 if cluster.server(node).up {
                     let [lean_log, full_log] =
-                        [&lean, &full].map(|recording| recording.history(node).memory.entries_at(moment));
-                    assert_eq!(lean_log, full_log, "{node} at {moment}");
+                        [&lean, &full].map(|recording| recording.history(node).memory.entries_at(frame));
+                    assert_eq!(lean_log, full_log, "{node} at {frame}");
                 } else {
-                    assert_eq!(lean.entry(node, 1, moment), None, "{node} at {moment}");
+                    assert_eq!(lean.entry(node, 1, frame), None, "{node} at {frame}");
                 }
             }
-            moment += 1;
+            frame += 1;
             ControlFlow::Continue(())
         };
         // The simulator reports a panic during a run as a violation.
@@ -187,17 +187,17 @@ fn window_has_the_states_of_the_whole_run_and_blames_no_other_step() {
         };
         let part = record_window(runner.as_mut(), &plan, &settings, &mut verdict, window).unwrap();
         let (_, whole) = record(runner.as_mut(), plan, &settings).unwrap();
-        for (moment, info) in part.moments().iter().enumerate().skip(1) {
+        for (frame, info) in part.frames().iter().enumerate().skip(1) {
             let Some((step, node)) = info.ended else { continue };
-            let same_moment = whole.step_end(step, node);
+            let same_frame = whole.step_end(step, node);
             assert_eq!(
-                part.state(node, moment),
-                whole.state(node, same_moment),
+                part.state(node, frame),
+                whole.state(node, same_frame),
                 "{bug}, seed {seed}, step {step}"
             );
             assert_eq!(
-                part.last_log_id(node, moment),
-                whole.last_log_id(node, same_moment),
+                part.last_log_id(node, frame),
+                whole.last_log_id(node, same_frame),
                 "{bug}, seed {seed}, step {step}"
             );
         }

@@ -53,7 +53,7 @@ pub struct Verdict {
     /// The safety violation, if any. By default, a safety violation ends the run.
     pub violation: Option<Finding>,
     /// The protocol invariants that were violated, each with its first violation.
-    pub early: Vec<InvariantViolation>,
+    pub invariant_violations: Vec<InvariantViolation>,
     /// The expectation results: first the scenario's expectations, in order, then the built-in ones.
     pub expected: Vec<ExpectationResult>,
     /// The properties that could not be checked on this system, or that are waived.
@@ -72,7 +72,7 @@ pub struct Verdict {
     /// path in the scenario and its value.
     pub drawn: Vec<(String, String)>,
     /// The run as scenario actions that reproduce it without randomness, if the settings request it.
-    pub story: Option<Box<ActionLog>>,
+    pub action_log: Option<Box<ActionLog>>,
     /// The trace, if the settings request it.
     pub trace: Vec<Record>,
     /// The results that do not decide the outcome.
@@ -183,7 +183,7 @@ impl Verdict {
 
     /// All violations: the safety violation first, then the protocol invariant violations.
     pub fn violations(&self) -> impl Iterator<Item = &Finding> {
-        self.violation.iter().chain(self.early.iter().map(|violation| &violation.finding))
+        self.violation.iter().chain(self.invariant_violations.iter().map(|violation| &violation.finding))
     }
 
     /// All violations, followed by the liveness stall, if there was one.
@@ -204,7 +204,7 @@ impl Verdict {
             expectation.held && matches!(expectation.kind(), ExpectationKind::Violation(_))
         };
         let is_invariant_violation =
-            self.early.iter().any(|violation| violation.finding.property == property);
+            self.invariant_violations.iter().any(|violation| violation.finding.property == property);
         // Whether a stale read also shows in the clients' history depends on what they wrote meanwhile.
         let is_expected_stale_read = || {
             let stale_reads = ExpectationKind::Violation(Property::FreshReads);

@@ -92,9 +92,8 @@ fn raft_rs_passes_all_scenarios_not_tied_to_another_implementation() {
             Seeds::Fixed(seed) | Seeds::Free(Some(seed)) => seed,
             Seeds::Free(None) => 1,
         };
-        let mut original_plan = scenario.plan(seed);
-        let is_system_specific = restart_options_mut(&mut original_plan)
-            .any(|(option, _)| option == "entries_per_append")
+        let original_plan = scenario.plan(seed);
+        let is_system_specific = original_plan.actions().any(|action| matches!(action, Action::RestartWith(_, options) if options.contains_key("entries_per_append")))
             || original_plan.selects_nth_message()
             || original_plan.expects_snapshots()
             || original_plan.system.bug.is_some();
@@ -133,7 +132,7 @@ fn node_with_higher_term_and_lost_vote_requests_never_catches_up() {
     let mut votes_delivered_plan = votes_dropped_plan.clone();
     votes_delivered_plan
         .timeline
-        .retain(|timeline_entry| !matches!(timeline_entry.act, Action::Intercept(selector, _) if selector.kind.is_some()));
+        .retain(|timeline_entry| !matches!(timeline_entry.action, Action::Intercept(selector, _) if selector.kind.is_some()));
     assert_eq!(votes_delivered_plan.timeline.len() + 1, votes_dropped_plan.timeline.len());
     let verdict = run::<RaftRs>(votes_dropped_plan);
     assert_eq!((verdict.settling, verdict.violations().next()), (RecoveryOutcome::Stalled, None));

@@ -66,7 +66,7 @@ pub(crate) const DEFAULT_SETTINGS: Settings = Settings {
     goes_on: false,
     ladder: false,
     history: false,
-    story: false,
+    action_log: false,
     until: None,
     judge: false,
     max_events: 1_000_000_000,

@@ -44,7 +44,7 @@ pub type Value = Option<u64>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hit {
     /// Where the breakpoint triggered, as an index into the positions at which the debugger can stop.
-    pub moment: usize,
+    pub position: usize,
     /// The watched value before the hit. Unused if the breakpoint is a predicate.
     pub before: Value,
     /// The watched value at the hit.
@@ -243,7 +243,7 @@ impl BreakpointTracker {
         };
         if is_hit {
             self.hits.push(Hit {
-                moment: state_number,
+                position: state_number,
                 before: previous_value.flatten(),
                 after: current_value,
             });

@@ -163,7 +163,7 @@ impl Debugger {
         find_new_cursor: impl FnOnce(&Self) -> Option<usize>,
     ) -> Response {
         let timeline_entry =
-            TimelineEntry { lasts: duration, ..TimelineEntry::new(Trigger::At(action_time), action) };
+            TimelineEntry { duration, ..TimelineEntry::new(Trigger::At(action_time), action) };
         self.edits.push(RunEdit {
             timeline_entry,
             cursor_before_edit: self.cursor,

@@ -215,7 +215,7 @@ impl Debugger {
     /// The step count, virtual time and trace length at the debugger's current position.
     #[must_use]
     pub fn current_stop(&self) -> &Stop {
-        &self.stop_table.moments[self.cursor]
+        &self.stop_table.stops[self.cursor]
     }
 
     /// The step after which the user's earliest edit was made. `None` if the run was not edited.
@@ -279,7 +279,7 @@ impl Debugger {
     fn stop_reasons(&self) -> Vec<StopReason> {
         let cursor = self.cursor;
         let hit_reason = |breakpoint: &NumberedBreakpoint| {
-            let hit = breakpoint.hits.iter().find(|hit| hit.moment == cursor)?;
+            let hit = breakpoint.hits.iter().find(|hit| hit.position == cursor)?;
             Some(StopReason::Trap(breakpoint.number, breakpoint.trap.clone(), *hit))
         };
         let mut reasons: Vec<StopReason> = self.breakpoints.iter().filter_map(hit_reason).collect();
@@ -298,7 +298,7 @@ impl Debugger {
     fn breakpoint_hits(&self) -> impl Iterator<Item = (u32, usize)> {
         self.breakpoints
             .iter()
-            .flat_map(|breakpoint| breakpoint.hits.iter().map(|hit| (breakpoint.number, hit.moment)))
+            .flat_map(|breakpoint| breakpoint.hits.iter().map(|hit| (breakpoint.number, hit.position)))
     }
 
     /// The cursor positions at which the `continue` command halts: breakpoint hits and violations.
@@ -325,7 +325,7 @@ impl Debugger {
             GotoTarget::End => stop_table.last(),
             GotoTarget::Step(step) => stop_table.stop_of_step(step),
             GotoTarget::Time(time) => {
-                stop_table.moments.partition_point(|stop| stop.time <= time).saturating_sub(1)
+                stop_table.stops.partition_point(|stop| stop.time <= time).saturating_sub(1)
             }
             GotoTarget::Hit(number) => {
                 match self.breakpoint_hits().find(|(breakpoint_number, _)| *breakpoint_number == number) {

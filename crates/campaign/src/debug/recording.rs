@@ -46,7 +46,7 @@ impl Stop {
 #[derive(Clone, Debug)]
 pub struct StopTable {
     /// The positions at which the debugger can stop, in run order. Never empty.
-    pub moments: Vec<Stop>,
+    pub stops: Vec<Stop>,
     /// The verdict of the run, including the full trace and the intermediate trace digests.
     pub verdict: Verdict,
 }
@@ -95,7 +95,7 @@ pub(crate) fn record_stops(
         },
     )?;
     let (states, trackers) = observer_state;
-    let stop_table = StopTable { moments: merge_into_stops(&states, &verdict), verdict };
+    let stop_table = StopTable { stops: merge_into_stops(&states, &verdict), verdict };
     let hits =
         trackers.into_iter().map(|tracker| stop_table.map_hits_to_stops(tracker.into_hits())).collect();
     Ok((stop_table, node_log.take(), hits))
@@ -174,27 +174,27 @@ impl StopTable {
     /// before it.
     #[must_use]
     pub fn records_of(&self, stop: usize) -> std::ops::Range<usize> {
-        let first_position = stop.checked_sub(1).map_or(0, |previous_stop| self.moments[previous_stop].noted);
-        first_position..self.moments[stop].noted
+        let first_position = stop.checked_sub(1).map_or(0, |previous_stop| self.stops[previous_stop].noted);
+        first_position..self.stops[stop].noted
     }
 
     /// The index of the last position in the run at which the debugger can stop.
     #[must_use]
     pub fn last(&self) -> usize {
-        self.moments.len() - 1
+        self.stops.len() - 1
     }
 
     /// The index of the first debugger position for which `is_at_or_past_target` is true, or else of
     /// the last position. This is a binary search, so once `is_at_or_past_target` is true it must be
     /// true for all later positions.
     pub(crate) fn first_stop_where(&self, is_at_or_past_target: impl Fn(&Stop) -> bool) -> usize {
-        self.moments.partition_point(|stop| !is_at_or_past_target(stop)).min(self.last())
+        self.stops.partition_point(|stop| !is_at_or_past_target(stop)).min(self.last())
     }
 
     /// The position at which `step` has ended. If it never does, the first position after it has begun.
     pub(crate) fn stop_of_step(&self, step: u32) -> usize {
         let begun = self.first_stop_where(|stop| stop.step >= step);
-        begun + self.moments[begun..].iter().position(|stop| stop.ended_step == Some(step)).unwrap_or(0)
+        begun + self.stops[begun..].iter().position(|stop| stop.ended_step == Some(step)).unwrap_or(0)
     }
 
     /// For each violation, the cursor position at which it is detected and its index among the verdict's
@@ -206,15 +206,17 @@ impl StopTable {
                 self.first_stop_where(|stop| stop.step >= detected_at.step && stop.time >= detected_at.time);
             // The fsyncs of several steps can return at one time.
             let end = self.stop_of_step(detected_at.step);
-            (if self.moments[end].time == detected_at.time { first.max(end) } else { first }, failure_index)
+            (if self.stops[end].time == detected_at.time { first.max(end) } else { first }, failure_index)
         })
     }
 
     /// Converts each breakpoint hit's position from the sequence number of a cluster state to the index
     /// of the position at which the debugger stops for that state.
     fn map_hits_to_stops(&self, hits: Vec<Hit>) -> Vec<Hit> {
-        let to_stop_hit =
-            |hit: Hit| Hit { moment: self.first_stop_where(|stop| stop.state_number >= hit.moment), ..hit };
+        let to_stop_hit = |hit: Hit| Hit {
+            position: self.first_stop_where(|stop| stop.state_number >= hit.position),
+            ..hit
+        };
         hits.into_iter().map(to_stop_hit).collect()
     }
 }

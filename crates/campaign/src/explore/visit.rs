@@ -277,7 +277,7 @@ fn remove_unneeded_clock_jumps(
     Violation { finding: violation, plan }: &mut Violation,
 ) {
     let timeline =
-        plan.timeline.iter().filter(|timeline_entry| !matches!(timeline_entry.act, Action::Jump(..)));
+        plan.timeline.iter().filter(|timeline_entry| !matches!(timeline_entry.action, Action::Jump(..)));
     let plan_without_jumps = Plan { timeline: timeline.cloned().collect(), ..plan.clone() };
     let verdict = search.new_runner(exemptions).run(plan_without_jumps.clone(), &Settings::default());
     if verdict.is_ok_and(|verdict| verdict.failure_of(violation.property).is_some()) {

@@ -48,7 +48,7 @@ pub struct FailureGroup {
     /// The size of the run before and after shrinking, if it was shrunk.
     pub shrunk: Option<ShrinkSummary>,
     /// The explanation of why the saved run fails. Empty if there is none.
-    pub story: Explanation,
+    pub explanation: Explanation,
 }
 
 /// The size of a run before and after it was shrunk.
@@ -112,7 +112,7 @@ impl FailureGroup {
                 .collect(),
             capsule: None,
             shrunk: None,
-            story: Explanation::default(),
+            explanation: Explanation::default(),
         })
     }
 
@@ -217,7 +217,7 @@ mod tests {
             unmet: Vec::new(),
             capsule: None,
             shrunk: None,
-            story: Explanation::default(),
+            explanation: Explanation::default(),
         }
     }
 

@@ -31,7 +31,7 @@ pub struct Replay {
     /// the digests taken during both runs.
     pub parting: Option<Divergence>,
     /// The explanation of the failure, if the run fails.
-    pub story: Explanation,
+    pub explanation: Explanation,
 }
 
 impl Replay {
@@ -67,7 +67,7 @@ pub fn replay(
     // The checker keeps only the first violation of each invariant. A newer checker may detect an
     // earlier violation in an otherwise identical run, which still counts as the same failure.
     let has_repeat_violations = verdict
-        .early
+        .invariant_violations
         .iter()
         .any(|violation| violation.finding.property == failure_record.property && violation.count > 1);
     let is_same_violation = matching_finding(&verdict, failure_record).is_some_and(|failure| {
@@ -82,6 +82,6 @@ pub fn replay(
         same_digest: is_same_digest,
         ended_early,
         parting: divergence,
-        story: explanation,
+        explanation,
     })
 }

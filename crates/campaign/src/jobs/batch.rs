@@ -112,8 +112,10 @@ pub(super) fn plan_with_enough_nodes(
 fn why_plan_not_portable(plan: &Plan, other_system: &str) -> Option<String> {
     let system_name = &plan.system.name;
     // Snapshots on request do not depend on an option of the original system.
-    let requests_snapshots =
-        plan.timeline.iter().any(|entry| matches!(entry.act, Action::Administer(_, AdminRequest::Snapshot)));
+    let requests_snapshots = plan
+        .timeline
+        .iter()
+        .any(|entry| matches!(entry.action, Action::Administer(_, AdminRequest::Snapshot)));
     if plan.selects_nth_message() {
         Some(match system_name.as_str() {
             "whitewater" => "this scenario depends on the built-in Raft's message order".to_owned(),

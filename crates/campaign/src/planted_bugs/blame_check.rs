@@ -26,7 +26,7 @@ pub struct BlameCheck {
     /// The result of the run whose explanation was checked.
     pub verdict: Verdict,
     /// The explanation of the run.
-    pub story: Explanation,
+    pub explanation: Explanation,
     /// The lines of the explanation that blame a step which the injected bug did not affect.
     pub false_accusations: Vec<Line>,
     /// Whether the explanation blames a step that caused the failure.
@@ -111,7 +111,7 @@ fn check_bug_free_run(runner: &mut dyn Runner, plan: Plan) -> Result<BlameCheck,
     (verdict.stalled, verdict.settling) = (Some(assumed_stall), RecoveryOutcome::Stalled);
     let explanation = explain(&recording, &verdict);
     let wrongly_blamed_lines = explanation.lines.iter().filter(|line| line.broken).cloned().collect();
-    Ok(BlameCheck { verdict, story: explanation, false_accusations: wrongly_blamed_lines, names_it: false })
+    Ok(BlameCheck { verdict, explanation, false_accusations: wrongly_blamed_lines, names_it: false })
 }
 
 /// The names of the system options that disable an injected bug for selected simulation steps.
@@ -175,7 +175,7 @@ pub fn check_blame(
     });
     Ok(Some(BlameCheck {
         verdict,
-        story: explanation,
+        explanation,
         false_accusations: wrongly_blamed_lines,
         names_it: blames_root_cause,
     }))

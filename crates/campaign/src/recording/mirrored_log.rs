@@ -1,6 +1,6 @@
 //! The recorder's copy of one log, against which it finds what has changed.
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::recording::node_history::{LogChange, LogHistory};
 use whitewater_check::types::{Entry, Index};
 
@@ -35,7 +35,7 @@ impl MirroredLog {
         &mut self,
         prefix_len: Index,
         new_entries: &[Entry],
-        moment: Moment,
+        frame: FrameIndex,
         history: &mut LogHistory,
     ) {
         let new_entries =
@@ -52,6 +52,6 @@ impl MirroredLog {
         self.entries.truncate(prefix_len + unchanged_count);
         let (from, entries) = (self.last_index() + 1, new_entries[unchanged_count..].to_vec());
         self.entries.extend_from_slice(&entries);
-        history.changes.push(LogChange { moment, from, entries });
+        history.changes.push(LogChange { frame, from, entries });
     }
 }

@@ -1,6 +1,6 @@
-//! Records one run, so that an explanation can look up the state of any node at any time point of the
-//! run, and find the time point at which a value was last written. A time point has the type
-//! [`Moment`].
+//! Records one run, so that an explanation can look up the state of any node at any frame of the
+//! run, and find the frame at which a value was last written. A frame has the type
+//! [`FrameIndex`].
 //!
 //! The recorder inspects the cluster after every node step and every scenario action, and stores only
 //! what changed. The event trace is attached at the end of the run. A recording thus needs about as
@@ -51,14 +51,13 @@ use whitewater_sim::trace::{NodeLog, Record, TraceRetention};
 use whitewater_sim::verdict::{ExpectationKey, ExpectationKind, Verdict};
 use whitewater_sim::{CapacitySample, Periods, StandardOption};
 
-/// A time point in a recorded run. It is a sequence number, not a timestamp: the recorder observes the
+/// The position of a [`Frame`] in a recorded run. It is a sequence number, not a timestamp: the recorder observes the
 /// cluster after every node step and every scenario action, and numbers these observations from 0.
-pub type Moment = usize;
+pub type FrameIndex = usize;
 
-/// The virtual time, step and trace length at one time point at which the recorder observed the
-/// cluster.
+/// One observation of the cluster by the recorder: its virtual time, step and trace length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MomentInfo {
+pub struct Frame {
     /// Virtual time in nanoseconds.
     pub time: Nanos,
     /// The number and the node of the step that had just ended. `None` if the recorder observed the
@@ -71,18 +70,18 @@ pub struct MomentInfo {
 /// A recorded run: the event trace, and the state and log of every node after every step.
 #[derive(Clone, Debug)]
 pub struct Recording {
-    time_points: Vec<MomentInfo>,
-    /// The time points at which a step ended, sorted by step number and node.
+    frames: Vec<Frame>,
+    /// The frames at which a step ended, sorted by step number and node.
     step_ends: Vec<u32>,
     node_histories: Vec<NodeHistory>,
     trace: IndexedTrace,
     /// The metadata bytes of each durable snapshot, keyed by node and by the snapshot's last index.
     snapshot_metadata_by_index: BTreeMap<(NodeId, Index), Vec<u8>>,
-    /// For each node, every change to its timer deadlines, with the time point of the change.
-    timer_changes: Vec<Vec<(Moment, Timers)>>,
+    /// For each node, every change to its timer deadlines, with the frame of the change.
+    timer_changes: Vec<Vec<(FrameIndex, Timers)>>,
     /// For each node that leads at the end of the run: the last matchIndex for each peer, and the
-    /// time point at which the leader set that value.
-    final_match_indexes: Vec<BTreeMap<NodeId, (Moment, Index)>>,
+    /// frame at which the leader set that value.
+    final_match_indexes: Vec<BTreeMap<NodeId, (FrameIndex, Index)>>,
     /// The minimum election timeout.
     election_timeout_min: Nanos,
     /// The maximum election timeout.
@@ -122,13 +121,13 @@ pub struct Recording {
     pub(crate) capacity_samples: Vec<CapacitySample>,
     pub(crate) periods: Periods,
     node_log_output: NodeLog,
-    /// For each node, every change to the number of events queued in its inbox, with the time point of the
+    /// For each node, every change to the number of events queued in its inbox, with the frame of the
     /// change.
-    inbox_length_changes: Vec<Vec<(Moment, usize)>>,
+    inbox_length_changes: Vec<Vec<(FrameIndex, usize)>>,
     /// For each node, a `(step, local clock reading)` pair for every step that the node began as
     /// leader.
     leader_clock_readings: Vec<Vec<(u32, Nanos)>>,
-    /// For each unmet expectation on a cluster condition, the time points at which the condition became
+    /// For each unmet expectation on a cluster condition, the frames at which the condition became
     /// true or false.
     condition_histories: Vec<ConditionHistory>,
     /// `None` if the whole run is recorded.
@@ -280,8 +279,8 @@ impl Recording {
     /// Returns every point at which the cluster was observed, in order. Empty if the runner does not
     /// expose cluster states.
     #[must_use]
-    pub fn moments(&self) -> &[MomentInfo] {
-        &self.time_points
+    pub fn frames(&self) -> &[Frame] {
+        &self.frames
     }
 
     /// The number of nodes.
@@ -367,9 +366,9 @@ impl Recording {
         self.snapshot_metadata_by_index.get(&(node, index)).map(Vec::as_slice)
     }
 
-    /// Returns the time point at which `leader` last changed its matchIndex for `peer`, and the new value.
+    /// Returns the frame at which `leader` last changed its matchIndex for `peer`, and the new value.
     /// Returns `None` if the leader exposes no matchIndex above 0 for the peer.
-    pub(crate) fn last_match_index(&self, leader: NodeId, peer: NodeId) -> Option<(Moment, Index)> {
+    pub(crate) fn last_match_index(&self, leader: NodeId, peer: NodeId) -> Option<(FrameIndex, Index)> {
         self.final_match_indexes[leader.slot()].get(&peer).copied().filter(|(_, index)| *index > 0)
     }
 
@@ -380,10 +379,10 @@ impl Recording {
         clock_readings.binary_search_by_key(&step, |(step, _)| *step).ok().map(|i| clock_readings[i].1)
     }
 
-    /// Returns every change, up to `end_time_point`, to the number of events queued in `node`'s inbox.
-    pub(crate) fn inbox_length_changes(&self, node: NodeId, end_time_point: Moment) -> &[(Moment, usize)] {
+    /// Returns every change, up to `end_frame`, to the number of events queued in `node`'s inbox.
+    pub(crate) fn inbox_length_changes(&self, node: NodeId, end_frame: FrameIndex) -> &[(FrameIndex, usize)] {
         let length_changes = &self.inbox_length_changes[node.slot()];
-        &length_changes[..length_changes.partition_point(|(time_point, _)| *time_point <= end_time_point)]
+        &length_changes[..length_changes.partition_point(|(frame, _)| *frame <= end_frame)]
     }
 
     /// Looks up an unmet expectation by its key, and returns when the expectation's condition became
@@ -397,12 +396,11 @@ impl Recording {
         })
     }
 
-    /// Returns the deadlines of `node`'s election and interval timers at `moment`.
+    /// Returns the deadlines of `node`'s election and interval timers at `frame`.
     #[must_use]
-    pub fn timers(&self, node: NodeId, moment: Moment) -> Timers {
+    pub fn timers(&self, node: NodeId, frame: FrameIndex) -> Timers {
         let timer_changes = &self.timer_changes[node.slot()];
-        let change_count =
-            timer_changes.partition_point(|(change_time_point, _)| *change_time_point <= moment);
+        let change_count = timer_changes.partition_point(|(change_frame, _)| *change_frame <= frame);
         change_count.checked_sub(1).map_or_else(Timers::default, |i| timer_changes[i].1)
     }
 
@@ -421,90 +419,88 @@ impl Recording {
 
     /// Returns the state of `node` at the given point of the run.
     #[must_use]
-    pub fn state(&self, node: NodeId, moment: Moment) -> NodeState {
-        self.history(node).state(moment)
+    pub fn state(&self, node: NodeId, frame: FrameIndex) -> NodeState {
+        self.history(node).state(frame)
     }
 
-    /// Returns the entry at `index` in `node`'s in-memory log at `moment`. Returns `None` if there is
+    /// Returns the entry at `index` in `node`'s in-memory log at `frame`. Returns `None` if there is
     /// no such entry or the node is down.
     #[must_use]
-    pub fn entry(&self, node: NodeId, index: Index, moment: Moment) -> Option<Entry> {
-        self.history(node).memory.entry(index, moment).filter(|_| self.state(node, moment).up)
+    pub fn entry(&self, node: NodeId, index: Index, frame: FrameIndex) -> Option<Entry> {
+        self.history(node).memory.entry(index, frame).filter(|_| self.state(node, frame).up)
     }
 
-    /// Returns the term of the entry at `index` in `node`'s in-memory log at `moment`, or `None` if
+    /// Returns the term of the entry at `index` in `node`'s in-memory log at `frame`, or `None` if
     /// there is no such entry.
     #[must_use]
-    pub fn term_at(&self, node: NodeId, index: Index, moment: Moment) -> Option<Term> {
-        self.entry(node, index, moment).map(|entry| entry.term)
+    pub fn term_at(&self, node: NodeId, index: Index, frame: FrameIndex) -> Option<Term> {
+        self.entry(node, index, frame).map(|entry| entry.term)
     }
 
-    /// Returns the entry at `index` in `node`'s durable log at `moment`, or `None` if there is no such
+    /// Returns the entry at `index` in `node`'s durable log at `frame`, or `None` if there is no such
     /// entry.
     #[must_use]
-    pub fn stored_entry(&self, node: NodeId, index: Index, moment: Moment) -> Option<Entry> {
-        self.history(node).disk.entry(index, moment)
+    pub fn stored_entry(&self, node: NodeId, index: Index, frame: FrameIndex) -> Option<Entry> {
+        self.history(node).disk.entry(index, frame)
     }
 
     /// The index and the term of the last entry in a node's log in memory. Zeros if the log is empty.
     #[must_use]
-    pub fn last_log_id(&self, node: NodeId, moment: Moment) -> (Index, Term) {
-        let index = self.state(node, moment).last_index;
-        (index, self.entry(node, index, moment).map_or(0, |entry| entry.term))
+    pub fn last_log_id(&self, node: NodeId, frame: FrameIndex) -> (Index, Term) {
+        let index = self.state(node, frame).last_index;
+        (index, self.entry(node, index, frame).map_or(0, |entry| entry.term))
     }
 
-    /// Returns the time point at which `node` finished `step`. If the step never finished, for example
-    /// because the node crashed, returns the first time point after the step began.
+    /// Returns the frame at which `node` finished `step`. If the step never finished, for example
+    /// because the node crashed, returns the first frame after the step began.
     #[must_use]
-    pub fn step_end(&self, step: u32, node: NodeId) -> Moment {
-        let ended_step = |time_point: &u32| self.time_points[*time_point as usize].ended;
-        let i = self.step_ends.partition_point(|time_point| ended_step(time_point) < Some((step, node)));
-        let step_end =
-            self.step_ends.get(i).filter(|time_point| ended_step(time_point) == Some((step, node)));
-        step_end.map(|time_point| *time_point as Moment).unwrap_or_else(|| {
+    pub fn step_end(&self, step: u32, node: NodeId) -> FrameIndex {
+        let ended_step = |frame: &u32| self.frames[*frame as usize].ended;
+        let i = self.step_ends.partition_point(|frame| ended_step(frame) < Some((step, node)));
+        let step_end = self.step_ends.get(i).filter(|frame| ended_step(frame) == Some((step, node)));
+        step_end.map(|frame| *frame as FrameIndex).unwrap_or_else(|| {
             let pos = self.trace.step_records(step).map(|(pos, _)| pos).next();
-            pos.map_or(0, |pos| self.moment_after(pos))
+            pos.map_or(0, |pos| self.frame_after(pos))
         })
     }
 
-    /// Returns the first time point recorded after the trace record at position `pos` was written. Falls
-    /// back to the last time point of the run.
+    /// Returns the first frame recorded after the trace record at position `pos` was written. Falls
+    /// back to the last frame of the run.
     #[must_use]
-    pub fn moment_after(&self, pos: usize) -> Moment {
-        let time_point = self.time_points.partition_point(|time_point_info| time_point_info.noted <= pos);
-        time_point.min(self.time_points.len().saturating_sub(1))
+    pub fn frame_after(&self, pos: usize) -> FrameIndex {
+        let frame = self.frames.partition_point(|frame_info| frame_info.noted <= pos);
+        frame.min(self.frames.len().saturating_sub(1))
     }
 
-    /// Returns the last time point recorded before the trace record at position `pos` was written. Falls
-    /// back to the first time point of the run.
+    /// Returns the last frame recorded before the trace record at position `pos` was written. Falls
+    /// back to the first frame of the run.
     #[must_use]
-    pub fn moment_before(&self, pos: usize) -> Moment {
-        self.time_points.partition_point(|time_point_info| time_point_info.noted <= pos).saturating_sub(1)
+    pub fn frame_before(&self, pos: usize) -> FrameIndex {
+        self.frames.partition_point(|frame_info| frame_info.noted <= pos).saturating_sub(1)
     }
 
-    /// Returns the number of trace records that had been written by `moment`.
+    /// Returns the number of trace records that had been written by `frame`.
     #[must_use]
-    pub fn trace_len(&self, moment: Moment) -> usize {
-        self.time_points.get(moment).map_or(0, |time_point_info| time_point_info.noted)
+    pub fn trace_len(&self, frame: FrameIndex) -> usize {
+        self.frames.get(frame).map_or(0, |frame_info| frame_info.noted)
     }
 
-    /// If `node` finished a step at `moment`, returns the trace position and the record of the event
+    /// If `node` finished a step at `frame`, returns the trace position and the record of the event
     /// that triggered the step. Otherwise returns `None`.
     #[must_use]
-    pub fn step_event(&self, node: NodeId, moment: Moment) -> Option<(usize, &Record)> {
-        let (step, step_node) = self.time_points.get(moment)?.ended?;
+    pub fn step_event(&self, node: NodeId, frame: FrameIndex) -> Option<(usize, &Record)> {
+        let (step, step_node) = self.frames.get(frame)?.ended?;
         (step_node == node).then(|| self.trace.step_start(step)).flatten()
     }
 
-    /// Returns the virtual time of `moment`, together with `node` and the number of the latest step
+    /// Returns the virtual time of `frame`, together with `node` and the number of the latest step
     /// that the node had begun by then.
     #[must_use]
-    pub fn location(&self, node: NodeId, moment: Moment) -> At {
-        let Some(time_point_info) = self.time_points.get(moment) else { return At { node, ..At::default() } };
-        let ended_step =
-            time_point_info.ended.filter(|(_, step_node)| *step_node == node).map(|(step, _)| step);
-        let latest_started_step = || self.trace.last_step(node, time_point_info.noted);
-        At { time: time_point_info.time, step: ended_step.unwrap_or_else(latest_started_step), node }
+    pub fn location(&self, node: NodeId, frame: FrameIndex) -> At {
+        let Some(frame_info) = self.frames.get(frame) else { return At { node, ..At::default() } };
+        let ended_step = frame_info.ended.filter(|(_, step_node)| *step_node == node).map(|(step, _)| step);
+        let latest_started_step = || self.trace.last_step(node, frame_info.noted);
+        At { time: frame_info.time, step: ended_step.unwrap_or_else(latest_started_step), node }
     }
 
     /// The lags and queues of a run with `capacity`.

@@ -8,7 +8,7 @@
 use crate::recording::indexed_trace::IndexedTrace;
 use crate::recording::mirrored_log::MirroredLog;
 use crate::recording::node_history::{NodeFaults, NodeHistory, NodeState, Timers};
-use crate::recording::{Footprint, Moment, MomentInfo, Recording};
+use crate::recording::{Footprint, Frame, FrameIndex, Recording};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -58,7 +58,7 @@ pub(crate) struct ConditionHistory {
     pub(crate) condition: Condition,
     /// For `always`, what must never hold.
     negation: Option<Condition>,
-    pub(crate) truth_changes: Vec<(Moment, bool)>,
+    pub(crate) truth_changes: Vec<(FrameIndex, bool)>,
 }
 
 impl RunObserver for RecordingObserver {
@@ -111,7 +111,7 @@ fn node_faults(cluster: &dyn ClusterState, node: NodeId) -> NodeFaults {
 /// Collects the changes to every node's state during a run, from which a `Recording` is built.
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
-    time_points: Vec<MomentInfo>,
+    frames: Vec<Frame>,
     node_recorders: Vec<NodeRecorder>,
     snapshot_metadata_by_index: BTreeMap<(NodeId, Index), Vec<u8>>,
     final_faults: Vec<NodeFaults>,
@@ -135,10 +135,10 @@ pub(super) struct Recorder {
 struct NodeRecorder {
     footprint: Footprint,
     history: NodeHistory,
-    timer_changes: Vec<(Moment, Timers)>,
-    inbox_length_changes: Vec<(Moment, usize)>,
+    timer_changes: Vec<(FrameIndex, Timers)>,
+    inbox_length_changes: Vec<(FrameIndex, usize)>,
     leader_clock_readings: Vec<(u32, Nanos)>,
-    match_indexes: BTreeMap<NodeId, (Moment, Index)>,
+    match_indexes: BTreeMap<NodeId, (FrameIndex, Index)>,
     last_state: NodeState,
     last_seen_step: u32,
     /// Whether the node had finished its current step when it was last observed.
@@ -169,10 +169,10 @@ impl Recorder {
 
     /// Observes the cluster once, and appends whatever changed since the previous observation.
     pub(super) fn record_cluster_changes(&mut self, cluster: &dyn ClusterState) {
-        let time_point = self.time_points.len();
+        let frame = self.frames.len();
         let mut ended_step = None;
         for (node, node_recorder) in (0..).map(NodeId).zip(&mut self.node_recorders) {
-            if time_point == 0 && node_recorder.footprint == Footprint::Window {
+            if frame == 0 && node_recorder.footprint == Footprint::Window {
                 let stored_logs = node_ids(cluster).map(|node| cluster.stored(node));
                 let shortest_len =
                     stored_logs.map(|disk| disk.covered + disk.log.len() as Index).min().unwrap_or(0);
@@ -180,7 +180,7 @@ impl Recorder {
                 node_recorder.disk_log.base = node_recorder.memory_log.base;
             }
             let old_snapshot_index = node_recorder.disk_snapshot_index;
-            if let Some(step) = node_recorder.record_node_changes(cluster, node, time_point) {
+            if let Some(step) = node_recorder.record_node_changes(cluster, node, frame) {
                 ended_step = Some((step, node));
             }
             if node_recorder.disk_snapshot_index != old_snapshot_index {
@@ -195,15 +195,15 @@ impl Recorder {
             let is_true = cluster.holds(&history.condition)
                 || history.negation.as_ref().is_some_and(|negation| !cluster.holds(negation));
             if is_true != history.truth_changes.last().is_some_and(|(_, was_true)| *was_true) {
-                history.truth_changes.push((time_point, is_true));
+                history.truth_changes.push((frame, is_true));
             }
         }
-        self.time_points.push(MomentInfo { time: cluster.time(), ended: ended_step, noted: cluster.noted() });
+        self.frames.push(Frame { time: cluster.time(), ended: ended_step, noted: cluster.noted() });
     }
 
     /// Combines the recorded node states with the run's trace `records` into a finished recording.
     pub(super) fn into_recording(self, records: Vec<Record>) -> Recording {
-        let (time_points, mut node_recorders) = (self.time_points, self.node_recorders);
+        let (frames, mut node_recorders) = (self.frames, self.node_recorders);
         let inbox_length_changes =
             node_recorders.iter_mut().map(|node| std::mem::take(&mut node.inbox_length_changes)).collect();
         let leader_clock_readings =
@@ -212,12 +212,12 @@ impl Recorder {
         let (node_histories, timer_changes) =
             node_recorders.into_iter().map(|node| (node.history, node.timer_changes)).unzip();
         let trace = IndexedTrace::new(records);
-        let ended_step = |time_point: &u32| time_points[*time_point as usize].ended;
+        let ended_step = |frame: &u32| frames[*frame as usize].ended;
         let mut step_ends: Vec<u32> =
-            (0..time_points.len() as u32).filter(|time_point| ended_step(time_point).is_some()).collect();
+            (0..frames.len() as u32).filter(|frame| ended_step(frame).is_some()).collect();
         step_ends.sort_by_key(ended_step);
         Recording {
-            time_points,
+            frames,
             step_ends,
             node_histories,
             trace,
@@ -262,7 +262,7 @@ impl NodeRecorder {
         &mut self,
         cluster: &dyn ClusterState,
         node: NodeId,
-        time_point: Moment,
+        frame: FrameIndex,
     ) -> Option<u32> {
         let (process, disk_contents) = (cluster.server(node), cluster.stored(node));
         let is_step_finished = !process.blocked && process.up;
@@ -274,10 +274,10 @@ impl NodeRecorder {
         (self.last_seen_step, self.was_step_finished) = (process.step, is_step_finished);
         let timers = Timers { election: process.election, interval: process.interval };
         if self.timer_changes.last().is_none_or(|(_, previous_timers)| *previous_timers != timers) {
-            self.timer_changes.push((time_point, timers));
+            self.timer_changes.push((frame, timers));
         }
         if self.inbox_length_changes.last().map_or(0, |(_, length)| *length) != process.inbox {
-            self.inbox_length_changes.push((time_point, process.inbox));
+            self.inbox_length_changes.push((frame, process.inbox));
         }
         let observation = cluster.look(node);
         let snapshot_index = match (process.up, step_just_ended) {
@@ -299,21 +299,21 @@ impl NodeRecorder {
             members: cluster.membership(node),
         };
         if state != self.last_state {
-            self.history.frames.push((time_point, state));
+            self.history.frames.push((frame, state));
         }
         let previous_state = std::mem::replace(&mut self.last_state, state);
         if step_just_ended {
-            self.record_memory_log(cluster, node, &observation, &previous_state, time_point);
-            self.record_match_indexes(cluster, node, time_point);
+            self.record_memory_log(cluster, node, &observation, &previous_state, frame);
+            self.record_match_indexes(cluster, node, frame);
         } else if !process.up {
             self.memory_log.replace_suffix(
                 self.entries_kept_in_crash(),
                 &[],
-                time_point,
+                frame,
                 &mut self.history.memory,
             );
         }
-        self.record_disk_log(cluster, node, &disk_contents, time_point);
+        self.record_disk_log(cluster, node, &disk_contents, frame);
         step_just_ended.then_some(process.step)
     }
 
@@ -328,7 +328,7 @@ impl NodeRecorder {
         }
     }
 
-    fn record_match_indexes(&mut self, cluster: &dyn ClusterState, node: NodeId, time_point: Moment) {
+    fn record_match_indexes(&mut self, cluster: &dyn ClusterState, node: NodeId, frame: FrameIndex) {
         if self.last_state.role != Role::Leader {
             return self.match_indexes.clear();
         }
@@ -336,7 +336,7 @@ impl NodeRecorder {
             let index = cluster.progress(node, peer).map_or(0, |progress| progress.match_index);
             let last_match_update = self.match_indexes.entry(peer).or_default();
             if last_match_update.1 != index {
-                *last_match_update = (time_point, index);
+                *last_match_update = (frame, index);
             }
         }
     }
@@ -347,7 +347,7 @@ impl NodeRecorder {
         node: NodeId,
         observation: &Observation,
         previous_state: &NodeState,
-        time_point: Moment,
+        frame: FrameIndex,
     ) {
         let (old_len, new_len) = (self.memory_log.last_index(), observation.last_index);
         let changed_from = observation.changed_from.unwrap_or(u64::MAX).max(1);
@@ -365,7 +365,7 @@ impl NodeRecorder {
         };
         let new_entries: Vec<Entry> =
             (from_index..=new_len).map_while(|index| cluster.entry(node, index)).collect();
-        self.memory_log.replace_suffix(from_index - 1, &new_entries, time_point, &mut self.history.memory);
+        self.memory_log.replace_suffix(from_index - 1, &new_entries, frame, &mut self.history.memory);
     }
 
     fn record_disk_log(
@@ -373,7 +373,7 @@ impl NodeRecorder {
         cluster: &dyn ClusterState,
         node: NodeId,
         disk_contents: &DiskContents<'_>,
-        time_point: Moment,
+        frame: FrameIndex,
     ) {
         let DiskContents { covered: snapshot_index, log, .. } = *disk_contents;
         let snapshot_changed =
@@ -382,7 +382,7 @@ impl NodeRecorder {
             let unchanged_count = cluster.unchanged_stored_entries(node);
             let (prefix_len, new_entries) =
                 (snapshot_index + unchanged_count as Index, &log[unchanged_count..]);
-            return self.disk_log.replace_suffix(prefix_len, new_entries, time_point, &mut self.history.disk);
+            return self.disk_log.replace_suffix(prefix_len, new_entries, frame, &mut self.history.disk);
         }
         let entry_at = |index| cluster.stored_entry(node, index);
         let from_index = snapshot_index.min(self.disk_log.last_index()) + 1;
@@ -393,7 +393,7 @@ impl NodeRecorder {
         };
         let new_entries: Vec<Entry> =
             (from_index..=snapshot_index).map_while(entry_at).chain(log.iter().copied()).collect();
-        self.disk_log.replace_suffix(from_index - 1, &new_entries, time_point, &mut self.history.disk);
+        self.disk_log.replace_suffix(from_index - 1, &new_entries, frame, &mut self.history.disk);
         self.is_disk_log_complete = self.disk_log.last_index() == snapshot_index + log.len() as Index;
     }
 }

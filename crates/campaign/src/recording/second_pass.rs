@@ -78,7 +78,7 @@ fn has_corrupted_entry(recording: &Recording) -> bool {
     let (mut received_entries, mut created_entries) = (BTreeSet::new(), BTreeSet::new());
     for node in recording.node_ids() {
         for log_change in &recording.history(node).memory.changes {
-            let event = recording.step_event(node, log_change.moment);
+            let event = recording.step_event(node, log_change.frame);
             let is_append_entries = event.is_some_and(|(_, event)| is_receipt_of(event, "AppendEntries"));
             // A restart or an installed snapshot creates no entries: both only restore entries that already
             // existed in some log.

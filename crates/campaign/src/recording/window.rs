@@ -67,7 +67,7 @@ pub fn record_window(
         Err(payload) => resume_unwind(payload),
     };
     verdict.history = verdict.history.take().or(partial_verdict.history);
-    let times = recording.moments().first().map_or(0, |moment| moment.time)..partial_verdict.time + 1;
+    let times = recording.frames().first().map_or(0, |frame| frame.time)..partial_verdict.time + 1;
     let mut periods = verdict.details.periods.clone();
     let elections =
         verdict.details.outline.iter().filter(|record| record.what == RecordKind::Became(Role::Leader));

@@ -313,7 +313,7 @@ fn explain_failures(batch: &Batch<'_>, options: &RunOptions, summary: &mut Summa
         // Use the explanation only if the rerun reproduced the original run exactly.
         if rerun.digest == failed_run.digest {
             failed_run.trace = rerun.trace;
-            _ = summary.stories.insert(failed_run.seed, explanation);
+            _ = summary.explanations.insert(failed_run.seed, explanation);
         } else if !memory::ran_out_of_memory(failed_run) {
             let digests = (failed_run.digest, rerun.digest);
             determinism_failures.push(Difference { seed: failed_run.seed, step: None, digests });

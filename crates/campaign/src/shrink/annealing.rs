@@ -76,7 +76,7 @@ impl Shrinker<'_> {
     /// removing any single one of them loses the failure.
     pub(super) fn retry_without_message_faults(&mut self, round: u64) {
         let is_message_fault =
-            |timeline_entry: &TimelineEntry| matches!(timeline_entry.act, Action::Intercept(..));
+            |timeline_entry: &TimelineEntry| matches!(timeline_entry.action, Action::Intercept(..));
         let fault_count =
             self.best.plan.timeline.iter().filter(|timeline_entry| is_message_fault(timeline_entry)).count();
         if fault_count < MIN_MESSAGE_FAULTS_TO_REPLACE || self.target_failure.is_stall() {
@@ -160,9 +160,9 @@ impl Shrinker<'_> {
     /// Returns, for each message of the current run, a filter that selects that message.
     pub(super) fn message_filters_of_run(&mut self) -> Vec<MessageFilter> {
         let verdict = self.run_with_action_log();
-        let action_log = verdict.and_then(|verdict| verdict.story);
+        let action_log = verdict.and_then(|verdict| verdict.action_log);
         let message_actions = action_log.map(|action_log| action_log.messages).unwrap_or_default();
-        message_actions.iter().filter_map(|entry| Some(entry.act.interception()?.0)).collect()
+        message_actions.iter().filter_map(|entry| Some(entry.action.interception()?.0)).collect()
     }
 }
 
@@ -253,29 +253,33 @@ fn mutate_once(
         }
         3 => {
             let time = random_time_near_action(plan, rng);
-            plan.timeline[timeline_index].due = Trigger::At(time);
+            plan.timeline[timeline_index].trigger = Trigger::At(time);
         }
-        4 => plan.timeline[timeline_index].act = vary_action(&plan.timeline[timeline_index].act, plan, rng),
+        4 => {
+            plan.timeline[timeline_index].action =
+                vary_action(&plan.timeline[timeline_index].action, plan, rng)
+        }
         5 => {
             let timeline_entry = &mut plan.timeline[timeline_index];
             let durations = [1, 2, 3, 5, 10, 20, 50].map(|ms| ms * MS);
-            timeline_entry.lasts = timeline_entry
-                .act
+            timeline_entry.duration = timeline_entry
+                .action
                 .can_end()
                 .then(|| rng.choose(&durations))
                 .filter(|_| rng.next_below(3) > 0);
         }
         6 => {
             let other_index = rng.next_below(timeline_len);
-            let (a, b) = (plan.timeline[timeline_index].due.clone(), plan.timeline[other_index].due.clone());
-            (plan.timeline[timeline_index].due, plan.timeline[other_index].due) = (b, a);
+            let (a, b) =
+                (plan.timeline[timeline_index].trigger.clone(), plan.timeline[other_index].trigger.clone());
+            (plan.timeline[timeline_index].trigger, plan.timeline[other_index].trigger) = (b, a);
         }
         7 => {
             let time_shift = rng.choose(&[1, 2, 5, 10, 30]) * MS / 2;
             let shift_later = rng.next_below(2) == 0;
             for timeline_entry in &mut plan.timeline[timeline_index..] {
-                if let Trigger::At(time) = timeline_entry.due {
-                    timeline_entry.due = Trigger::At(if shift_later {
+                if let Trigger::At(time) = timeline_entry.trigger {
+                    timeline_entry.trigger = Trigger::At(if shift_later {
                         time + time_shift
                     } else {
                         time.saturating_sub(time_shift)
@@ -284,9 +288,9 @@ fn mutate_once(
             }
         }
         _ => {
-            let trigger = plan.timeline[timeline_index].due.clone();
+            let trigger = plan.timeline[timeline_index].trigger.clone();
             plan.timeline[timeline_index] = TimelineEntry {
-                due: trigger,
+                trigger,
                 ..random_timeline_entry(plan, message_filters, action_templates, rng)
             };
         }
@@ -399,5 +403,5 @@ pub(super) fn random_timeline_entry(
     // Schedule a message intercept at time 0. Its filter selects the message by sender, receiver, term
     // and occurrence, so it does not need a time of its own.
     let time = if matches!(action, Action::Intercept(..)) { 0 } else { random_time_near_action(plan, rng) };
-    TimelineEntry { lasts: duration, ..TimelineEntry::new(Trigger::At(time), action) }
+    TimelineEntry { duration, ..TimelineEntry::new(Trigger::At(time), action) }
 }

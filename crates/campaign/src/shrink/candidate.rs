@@ -79,7 +79,7 @@ pub(super) struct CandidateResult {
 /// Returns true if a timeline entry counts as a fault. A forced election timeout does not count:
 /// timers never expire by themselves in a shrunk plan, so timeout actions are needed to drive the run.
 pub(super) fn is_fault(timeline_entry: &TimelineEntry) -> bool {
-    timeline_entry.act.is_fault() && !matches!(timeline_entry.act, Action::Timeout(_))
+    timeline_entry.action.is_fault() && !matches!(timeline_entry.action, Action::Timeout(_))
 }
 
 /// The number of faults in the timeline of a plan.
@@ -132,9 +132,11 @@ pub(super) fn budget_used_by_run(plan: &Plan, verdict: Option<&Verdict>) -> u64 
     let steps = verdict.map_or(0, |verdict| u64::from(verdict.steps));
     // Actions that intercept messages slow the run down, because the simulator compares every message
     // with each of their filters. Count that against the shrink budget.
-    let message_filter_count =
-        plan.timeline.iter().filter(|timeline_entry| timeline_entry.act.message_selector().is_some()).count()
-            as u64;
+    let message_filter_count = plan
+        .timeline
+        .iter()
+        .filter(|timeline_entry| timeline_entry.action.message_selector().is_some())
+        .count() as u64;
     let log_entry_count = |initial_state: &InitialState| {
         u64::from(initial_state.nodes.count_ones()) * initial_state.log.len() as u64
     };
@@ -149,8 +151,10 @@ pub(super) fn budget_used_by_run(plan: &Plan, verdict: Option<&Verdict>) -> u64 
 /// Estimates the work of a run's linearizability searches, in simulation steps. The checker starts one
 /// search for each client response that does not match the order of the log.
 fn linearizability_work(verdict: &Verdict) -> u64 {
-    let log_order_violation =
-        verdict.early.iter().find(|violation| violation.finding.property == Property::LogOrder);
+    let log_order_violation = verdict
+        .invariant_violations
+        .iter()
+        .find(|violation| violation.finding.property == Property::LogOrder);
     log_order_violation.map_or(0, |log_order_violation| {
         log_order_violation.count.min(MAX_CHARGED_LINEARIZABILITY_SEARCHES)
             * verdict.commits

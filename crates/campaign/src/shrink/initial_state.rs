@@ -91,7 +91,7 @@ fn with_lower_terms(plan: &Plan, term_decrement: Term) -> Plan {
     }
     // Lower the terms in message filters by the same offset, so that they still match the same messages.
     for timeline_entry in &mut plan.timeline {
-        if let Action::Intercept(message_filter, _) = &mut timeline_entry.act {
+        if let Action::Intercept(message_filter, _) = &mut timeline_entry.action {
             message_filter.term.iter_mut().for_each(lower_term);
         }
     }

@@ -132,8 +132,8 @@ pub fn shrink_with(
     let initial_plan =
         if is_panic { failing_case.plan.clone().without_expectations() } else { failing_case.plan.clone() };
     let settings = TargetFailure::settings_for_property(failing_case.property);
-    let verdict =
-        runner_pool.run(&initial_plan, &Settings { story: true, keep: TraceRetention::All, ..settings })?;
+    let verdict = runner_pool
+        .run(&initial_plan, &Settings { action_log: true, keep: TraceRetention::All, ..settings })?;
     // With other timings or options, a cluster can fall behind for quite another reason.
     let keeps_cause =
         is_panic || failing_case.property == Property::Progress && failing_case.plan.capacity.is_some();
@@ -151,7 +151,7 @@ pub fn shrink_with(
     };
     let failure_point = FailurePoint::new(violation, &verdict);
     let fault_count = count_injected_faults(&verdict, failure_point.time);
-    let action_templates = random_plans::action_templates(verdict.story.as_deref());
+    let action_templates = random_plans::action_templates(verdict.action_log.as_deref());
     let original_size =
         FailingRunSize { steps: failure_point.step, faults: fault_count, nodes: failing_case.plan.nodes };
     let plan = first_candidate_plan(&failing_case.plan, &verdict);
@@ -194,9 +194,9 @@ pub fn shrink_with(
 
 /// Counts the faults that the run injected up to `time`.
 fn count_injected_faults(verdict: &Verdict, time: Nanos) -> usize {
-    verdict.story.as_ref().map_or(0, |action_log| {
+    verdict.action_log.as_ref().map_or(0, |action_log| {
         action_log
-            .acts
+            .actions
             .iter()
             .filter(|timeline_entry| is_fault(timeline_entry) && scheduled_time(timeline_entry) <= time)
             .count()
@@ -382,7 +382,7 @@ impl Shrinker<'_> {
     fn run_with_action_log(&mut self) -> Option<Verdict> {
         let settings = self.target_failure.run_settings(self.current.failure_point.event_count * 2 + 1_000);
         let plan = self.current.plan.clone();
-        self.runner_pool.run(&plan, &Settings { story: true, ..settings })
+        self.runner_pool.run(&plan, &Settings { action_log: true, ..settings })
     }
 }
 

@@ -36,7 +36,7 @@ const ASSUMED_STEPS_PER_PLAN: u32 = 200;
 /// The actions that generated plans draw from: one for each kind of action in the failing run.
 pub(super) fn action_templates(action_log: Option<&ActionLog>) -> Vec<Action> {
     let mut actions: Vec<Action> = Vec::new();
-    for action in action_log.iter().flat_map(|action_log| &action_log.acts).map(|action| &action.act) {
+    for action in action_log.iter().flat_map(|action_log| &action_log.actions).map(|action| &action.action) {
         if !actions.iter().any(|existing_action| discriminant(existing_action) == discriminant(action)) {
             actions.push(action.clone());
         }
@@ -50,8 +50,10 @@ pub(super) fn action_templates(action_log: Option<&ActionLog>) -> Vec<Action> {
 fn rare_message_faults(action_log: &ActionLog) -> Vec<Action> {
     let filter_for_kind =
         |kind| MessageFilter { kind: Some(kind), from: u64::MAX, to: u64::MAX, term: None, nth: None };
-    let sent_kinds =
-        action_log.messages.iter().filter_map(|timeline_entry| intercepted_message_kind(&timeline_entry.act));
+    let sent_kinds = action_log
+        .messages
+        .iter()
+        .filter_map(|timeline_entry| intercepted_message_kind(&timeline_entry.action));
     let rare_kinds: BTreeSet<Kind> =
         sent_kinds.filter(|kind| matches!(kind, Kind::InstallSnapshot | Kind::Named(_))).collect();
     let message_faults = [Interference::Delay(20 * MS), Interference::Duplicate(20 * MS)];
@@ -220,7 +222,7 @@ mod tests {
 
     fn action_log_with(actions: &[Action], message_kinds: &[Kind]) -> ActionLog {
         let mut action_log = ActionLog::default();
-        action_log.acts.extend(actions.iter().cloned().map(entry_for_action));
+        action_log.actions.extend(actions.iter().cloned().map(entry_for_action));
         action_log
             .messages
             .extend((1..).zip(message_kinds).map(|(occurrence, kind)| drop_message_entry(*kind, occurrence)));

@@ -26,7 +26,7 @@ pub(super) const DISABLED_ELECTION_TIMEOUT_RANGE: (Nanos, Nanos) = (10_000 * MS,
 
 /// The virtual time at which a timeline entry fires. `Nanos::MAX` if the entry waits for a condition.
 pub(super) fn scheduled_time(timeline_entry: &TimelineEntry) -> Nanos {
-    match timeline_entry.due {
+    match timeline_entry.trigger {
         Trigger::At(time) => time,
         Trigger::When(..) | Trigger::Whenever(..) => Nanos::MAX,
     }
@@ -34,13 +34,13 @@ pub(super) fn scheduled_time(timeline_entry: &TimelineEntry) -> Nanos {
 
 /// The log has each request as it arrived, so such a filter must not apply to it again.
 fn filters_requests(entry: &TimelineEntry) -> bool {
-    entry.act.message_selector().is_some_and(|selector| selector.client == Some(ClientMessage::Request))
+    entry.action.message_selector().is_some_and(|selector| selector.client == Some(ClientMessage::Request))
 }
 
 /// Returns the plan with the faults, election timeouts and client requests that its run had up to `end_time`
 /// as explicit timeline actions.
 pub(super) fn script_all_events(plan: &Plan, action_log: &ActionLog, end_time: Nanos) -> Plan {
-    let logged_event_lists = [&action_log.acts, &action_log.requests, &action_log.timeouts];
+    let logged_event_lists = [&action_log.actions, &action_log.requests, &action_log.timeouts];
     let timeline_entries = logged_event_lists
         .into_iter()
         .flatten()
@@ -65,7 +65,7 @@ pub(super) fn script_all_events(plan: &Plan, action_log: &ActionLog, end_time: N
 /// and client requests stay random.
 pub(super) fn script_faults(plan: &Plan, action_log: &ActionLog, end_time: Nanos) -> Plan {
     let timeline = action_log
-        .acts
+        .actions
         .iter()
         .filter(|timeline_entry| scheduled_time(timeline_entry) <= end_time)
         .cloned()
@@ -83,12 +83,12 @@ pub(super) fn script_stalled_run(plan: &Plan, action_log: &ActionLog) -> [Plan; 
     // Random fault injection may end with a crash that leaves only a minimal quorum. The scripted plan
     // has no random faults, so that crash must be an explicit action.
     let is_final_crash = |timeline_entry: &&TimelineEntry| {
-        scheduled_time(timeline_entry) == plan.run_for && matches!(timeline_entry.act, Action::Crash(_))
+        scheduled_time(timeline_entry) == plan.run_for && matches!(timeline_entry.action, Action::Crash(_))
     };
-    let final_crashes = action_log.acts.iter().filter(is_final_crash).filter(|_| !plan.chaos.is_empty());
+    let final_crashes = action_log.actions.iter().filter(is_final_crash).filter(|_| !plan.chaos.is_empty());
     scripted_plan.timeline.extend(
         final_crashes
-            .map(|timeline_entry| TimelineEntry { due: Trigger::At(end_time), ..timeline_entry.clone() }),
+            .map(|timeline_entry| TimelineEntry { trigger: Trigger::At(end_time), ..timeline_entry.clone() }),
     );
     let without_timeouts = scripted_plan.clone();
     scripted_plan.timeline.extend(
@@ -158,7 +158,7 @@ pub(super) fn keep_timeline_suffix(plan: &Plan, suffix_duration: Nanos, node: No
     let move_after_election = |timeline_entry: &TimelineEntry| {
         // Drop the actions before the kept suffix, and move the remaining actions to after the election.
         let time = scheduled_time(timeline_entry).checked_sub(suffix_start)?;
-        Some(TimelineEntry { due: Trigger::At(time + ELECTION_DURATION), ..timeline_entry.clone() })
+        Some(TimelineEntry { trigger: Trigger::At(time + ELECTION_DURATION), ..timeline_entry.clone() })
     };
     let action = Action::Timeout(Target::node(node));
     let initial_election = TimelineEntry::new(Trigger::At(0), action);

@@ -146,7 +146,7 @@ impl Shrinker<'_> {
             let plan = self.current.plan.clone();
             let terms: BTreeSet<Term> = plan.timeline.iter().filter_map(message_filter_term).collect();
             let timeout_indexes =
-                (0..plan.timeline.len()).filter(|&n| matches!(plan.timeline[n].act, Action::Timeout(_)));
+                (0..plan.timeline.len()).filter(|&n| matches!(plan.timeline[n].action, Action::Timeout(_)));
             let timeout_term_pairs = timeout_indexes
                 .flat_map(|timeline_index| terms.iter().map(move |term| (timeline_index, *term)));
             let mut candidates = timeout_term_pairs
@@ -261,7 +261,7 @@ fn with_timeline_entry(plan: &Plan, timeline_index: usize, timeline_entry: Timel
 
 /// `None` if the entry waits for a condition, and so has no time that could be changed.
 fn fixed_time(timeline_entry: &TimelineEntry) -> Option<Nanos> {
-    if let Trigger::At(time) = timeline_entry.due { Some(time) } else { None }
+    if let Trigger::At(time) = timeline_entry.trigger { Some(time) } else { None }
 }
 
 /// The plans in which the timeline entry at this index follows its predecessor sooner.
@@ -294,7 +294,7 @@ fn with_entry_moved_to(plan: &Plan, timeline_index: usize, time: Nanos) -> Plan 
     with_timeline_entry(
         plan,
         timeline_index,
-        TimelineEntry { due: Trigger::At(time), ..plan.timeline[timeline_index].clone() },
+        TimelineEntry { trigger: Trigger::At(time), ..plan.timeline[timeline_index].clone() },
     )
 }
 
@@ -303,8 +303,8 @@ fn with_entry_moved_to(plan: &Plan, timeline_index: usize, time: Nanos) -> Plan 
 fn move_actions_earlier(plan: &Plan, timeline_index: usize, offset: Nanos) -> Plan {
     let mut plan = plan.clone();
     for timeline_entry in &mut plan.timeline[timeline_index..] {
-        if let Trigger::At(time) = timeline_entry.due {
-            timeline_entry.due = Trigger::At(time.saturating_sub(offset));
+        if let Trigger::At(time) = timeline_entry.trigger {
+            timeline_entry.trigger = Trigger::At(time.saturating_sub(offset));
         }
     }
     plan
@@ -314,17 +314,17 @@ fn move_actions_earlier(plan: &Plan, timeline_index: usize, offset: Nanos) -> Pl
 fn scale_times(plan: &Plan, scale_eighths: Nanos) -> Plan {
     let mut plan = plan.clone();
     for timeline_entry in &mut plan.timeline {
-        if let Trigger::At(time) = timeline_entry.due {
-            timeline_entry.due = Trigger::At(time / 8 * scale_eighths);
+        if let Trigger::At(time) = timeline_entry.trigger {
+            timeline_entry.trigger = Trigger::At(time / 8 * scale_eighths);
         }
-        timeline_entry.lasts = timeline_entry.lasts.map(|duration| duration / 8 * scale_eighths);
+        timeline_entry.duration = timeline_entry.duration.map(|duration| duration / 8 * scale_eighths);
     }
     plan
 }
 
 /// The term of the messages that an action selects, if it selects them by term.
 fn message_filter_term(timeline_entry: &TimelineEntry) -> Option<Term> {
-    if let Action::Intercept(message_filter, _) = &timeline_entry.act { message_filter.term } else { None }
+    if let Action::Intercept(message_filter, _) = &timeline_entry.action { message_filter.term } else { None }
 }
 
 /// Returns the plan without the timeline entry at this index. Message filters that name `removed_term` or
@@ -333,7 +333,7 @@ fn without_election(plan: &Plan, timeline_index: usize, removed_term: Term) -> P
     let mut plan = plan.clone();
     plan.timeline.remove(timeline_index);
     for timeline_entry in &mut plan.timeline {
-        if let Action::Intercept(message_filter, _) = &mut timeline_entry.act {
+        if let Action::Intercept(message_filter, _) = &mut timeline_entry.action {
             message_filter.term = message_filter
                 .term
                 .map(|term| if term >= removed_term { term.saturating_sub(1) } else { term });
@@ -346,37 +346,35 @@ fn without_election(plan: &Plan, timeline_index: usize, removed_term: Term) -> P
 /// fewer nodes.
 fn simpler_timeline_entries(timeline_entry: &TimelineEntry, node_count: u8) -> Vec<TimelineEntry> {
     let mut candidates = Vec::new();
-    if let Action::RestartWith(target, options) = &timeline_entry.act
+    if let Action::RestartWith(target, options) = &timeline_entry.action
         && options.len() > 1
     {
         candidates.extend(options.keys().map(|name| {
             let mut fewer_options = options.clone();
             fewer_options.remove(name);
             let act = Action::RestartWith(*target, fewer_options);
-            TimelineEntry { act, ..timeline_entry.clone() }
+            TimelineEntry { action: act, ..timeline_entry.clone() }
         }));
     }
-    if let Some(Target::Nodes(target_mask)) = timeline_entry.act.target() {
+    if let Some(Target::Nodes(target_mask)) = timeline_entry.action.target() {
         // Drop one node at a time from the target, but never the last one.
         let removable_node_bits = (0..node_count)
             .map(|node| 1_u64 << node)
             .filter(|node_bit| target_mask & node_bit != 0 && target_mask != *node_bit);
         let targets = removable_node_bits.map(|node_bit| Target::Nodes(target_mask & !node_bit));
         candidates.extend(targets.map(|target| TimelineEntry {
-            act: timeline_entry.act.with_target(target),
+            action: timeline_entry.action.with_target(target),
             ..timeline_entry.clone()
         }));
     }
-    if let Action::CrashAfterEffects(target, effect_count) = &timeline_entry.act {
-        candidates.push(TimelineEntry { act: Action::Crash(*target), ..timeline_entry.clone() });
-        candidates.extend(
-            (0..*effect_count).map(|n| TimelineEntry {
-                act: Action::CrashAfterEffects(*target, n),
-                ..timeline_entry.clone()
-            }),
-        );
+    if let Action::CrashAfterEffects(target, effect_count) = &timeline_entry.action {
+        candidates.push(TimelineEntry { action: Action::Crash(*target), ..timeline_entry.clone() });
+        candidates.extend((0..*effect_count).map(|n| TimelineEntry {
+            action: Action::CrashAfterEffects(*target, n),
+            ..timeline_entry.clone()
+        }));
     }
-    if let Action::Straggle(late_message_fault) = timeline_entry.act {
+    if let Action::Straggle(late_message_fault) = timeline_entry.action {
         let (mut without_isolation, mut with_rounded_delay) = (late_message_fault, late_message_fault);
         without_isolation.isolate = None;
         with_rounded_delay.takes = late_message_fault.takes.map(|duration| duration / MS * MS);
@@ -384,12 +382,12 @@ fn simpler_timeline_entries(timeline_entry: &TimelineEntry, node_count: u8) -> V
             .into_iter()
             .filter(|simpler_fault| *simpler_fault != late_message_fault);
         candidates.extend(simpler_faults.map(|simpler_fault| TimelineEntry {
-            act: Action::Straggle(simpler_fault),
+            action: Action::Straggle(simpler_fault),
             ..timeline_entry.clone()
         }));
     }
-    if timeline_entry.lasts.is_some() && timeline_entry.act != Action::Quiet {
-        candidates.push(TimelineEntry { lasts: None, ..timeline_entry.clone() });
+    if timeline_entry.duration.is_some() && timeline_entry.action != Action::Quiet {
+        candidates.push(TimelineEntry { duration: None, ..timeline_entry.clone() });
     }
     candidates
 }
@@ -416,11 +414,13 @@ pub(super) fn without_nodes(plan: &Plan, removed_mask: u64) -> Plan {
         // Conditions and names are not renumbered, so they could refer to a node that no longer exists.
         let is_too_high =
             |condition: &Condition| condition.highest_node().is_some_and(|node| node.0 >= nodes);
-        if timeline_entry.due.condition().is_some_and(is_too_high) || timeline_entry.due.message().is_some() {
+        if timeline_entry.trigger.condition().is_some_and(is_too_high)
+            || timeline_entry.trigger.message().is_some()
+        {
             return None;
         }
-        let act = timeline_entry.act.map_targets(renumber_target)?;
-        Some(TimelineEntry { act, names: NodeNames::default(), ..timeline_entry.clone() })
+        let act = timeline_entry.action.map_targets(renumber_target)?;
+        Some(TimelineEntry { action: act, names: NodeNames::default(), ..timeline_entry.clone() })
     };
     let mut initial_states = plan.stored.clone();
     initial_states
@@ -489,7 +489,7 @@ mod tests {
             (due_times_ms(&plan), due_times_ms(&scaled_plan)),
             (vec![0, 0, 16, 24, 40], vec![0, 0, 4, 6, 10])
         );
-        let crash_duration = |plan: &Plan| plan.timeline[3].lasts;
+        let crash_duration = |plan: &Plan| plan.timeline[3].duration;
         assert_eq!((crash_duration(&plan), crash_duration(&scaled_plan)), (Some(8 * MS), Some(2 * MS)));
     }
 

@@ -39,7 +39,9 @@ impl Shrinker<'_> {
     /// actions as possible. Each call tries the removals in a different order.
     pub(super) fn script_then_remove_actions(&mut self) {
         self.current = self.shortest_random_run.clone();
-        let Some(action_log) = self.run_with_action_log().and_then(|verdict| verdict.story) else { return };
+        let Some(action_log) = self.run_with_action_log().and_then(|verdict| verdict.action_log) else {
+            return;
+        };
         self.script_events(&action_log);
         self.ddmin_pass_count += 1;
         self.shrink_initial_state();
@@ -63,7 +65,7 @@ impl Shrinker<'_> {
     fn remove_actions_by_kind(&mut self) {
         let mut action_kinds = Vec::new();
         for action_kind in
-            self.current.plan.timeline.iter().map(|timeline_entry| discriminant(&timeline_entry.act))
+            self.current.plan.timeline.iter().map(|timeline_entry| discriminant(&timeline_entry.action))
         {
             if !action_kinds.contains(&action_kind) {
                 action_kinds.push(action_kind);
@@ -74,7 +76,7 @@ impl Shrinker<'_> {
             let count_of_kind = plan
                 .timeline
                 .iter()
-                .filter(|timeline_entry| discriminant(&timeline_entry.act) == action_kind)
+                .filter(|timeline_entry| discriminant(&timeline_entry.action) == action_kind)
                 .count();
             // Only try to remove more than half of this kind's actions. Delta debugging handles smaller
             // removals.
@@ -85,7 +87,7 @@ impl Shrinker<'_> {
                     let (mut plan, mut left_to_remove) = (plan.clone(), count_of_kind - keep_count);
                     plan.timeline.retain(|timeline_entry| {
                         let is_removed =
-                            left_to_remove > 0 && discriminant(&timeline_entry.act) == action_kind;
+                            left_to_remove > 0 && discriminant(&timeline_entry.action) == action_kind;
                         left_to_remove -= usize::from(is_removed);
                         !is_removed
                     });
@@ -154,7 +156,7 @@ impl Shrinker<'_> {
             self.remove_clients();
         } else if !self.current.plan.clients.is_empty()
             && let Some(verdict) = self.run_with_action_log()
-            && let Some(action_log) = verdict.story.as_deref()
+            && let Some(action_log) = verdict.action_log.as_deref()
         {
             let plan = &self.current.plan;
             let candidates =
@@ -184,7 +186,9 @@ impl Shrinker<'_> {
         if plan.clients.is_empty() {
             return;
         }
-        let Some(action_log) = self.run_with_action_log().and_then(|verdict| verdict.story) else { return };
+        let Some(action_log) = self.run_with_action_log().and_then(|verdict| verdict.action_log) else {
+            return;
+        };
         if self
             .accept_first_cheaper(&mut [script_requests(&plan, &action_log)].into_iter(), u64::MAX)
             .is_some()
@@ -216,7 +220,7 @@ impl Shrinker<'_> {
     /// removes those actions that the failure does not need.
     fn make_network_constant(&mut self) {
         let Some(verdict) = self.run_with_action_log() else { return };
-        let Some(action_log) = verdict.story.as_deref() else { return };
+        let Some(action_log) = verdict.action_log.as_deref() else { return };
         let latencies = NETWORK_LATENCIES.into_iter().filter(|latency| self.is_acceptable_delay(*latency));
         let candidates: Vec<Plan> =
             latencies.map(|latency| script_messages(&self.current.plan, action_log, latency)).collect();

@@ -92,7 +92,7 @@ pub struct Summary {
     /// Sums over all runs.
     pub totals: Totals,
     /// The counts of admin requests, such as membership changes, in all runs.
-    pub orders: AdminCounts,
+    pub admin_counts: AdminCounts,
     /// Histograms of the number of steps and of commits per run.
     pub per_run: PerRunHistograms,
     /// A digest of all runs. For a single run, that run's trace digest. Otherwise, the wrapping sum of a
@@ -121,7 +121,7 @@ pub struct Summary {
     /// For each expectation, keyed by its text, the runs that missed the expectation but had no violation.
     pub missed_by: BTreeMap<ExpectationKey, RunCount>,
     /// The explanations of the reported failures, by seed.
-    pub stories: BTreeMap<u64, Explanation>,
+    pub explanations: BTreeMap<u64, Explanation>,
     /// The number of seeds that were nondeterministic: two runs with the same seed differed.
     pub differing: u64,
     /// The determinism failure with the lowest seed, if any.
@@ -164,7 +164,7 @@ impl Summary {
             refused: None,
             nodes: (u8::MAX, 0),
             totals: Totals::default(),
-            orders: AdminCounts::default(),
+            admin_counts: AdminCounts::default(),
             per_run: PerRunHistograms::default(),
             digest: 0,
             expectations: BTreeMap::new(),
@@ -176,7 +176,7 @@ impl Summary {
             violation: None,
             missed: None,
             missed_by: BTreeMap::new(),
-            stories: BTreeMap::new(),
+            explanations: BTreeMap::new(),
             differing: 0,
             difference: None,
             repeated: 0,
@@ -196,7 +196,7 @@ impl Summary {
         self.nodes = (self.nodes.0.min(verdict.nodes), self.nodes.1.max(verdict.nodes));
         self.intersect_unobserved_properties(&verdict.not_observed);
         self.totals.merge(&Totals::from_verdict(&verdict));
-        self.orders.merge(&verdict.details.admin_counts);
+        self.admin_counts.merge(&verdict.details.admin_counts);
         self.per_run.add(&verdict);
         // Combine the runs' digests by addition, so that the result does not depend on the order in
         // which runs finish.
@@ -244,7 +244,7 @@ impl Summary {
             self.intersect_unobserved_properties(&other.not_observed);
         }
         self.totals.merge(&other.totals);
-        self.orders.merge(&other.orders);
+        self.admin_counts.merge(&other.admin_counts);
         self.per_run.merge(&other.per_run);
         self.digest = self.digest.wrapping_add(other.digest);
         self.add_counts(
@@ -259,9 +259,9 @@ impl Summary {
         other.violation.iter().for_each(|verdict| keep_most_severe(&mut self.violation, verdict));
         other.missed.iter().for_each(|verdict| keep_most_severe(&mut self.missed, verdict));
         other
-            .stories
+            .explanations
             .iter()
-            .for_each(|(seed, explanation)| _ = self.stories.insert(*seed, explanation.clone()));
+            .for_each(|(seed, explanation)| _ = self.explanations.insert(*seed, explanation.clone()));
         self.differing += other.differing;
         let differences = self.difference.into_iter().chain(other.difference);
         self.difference = differences.min_by_key(|difference| difference.seed);

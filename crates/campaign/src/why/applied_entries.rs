@@ -1,7 +1,7 @@
 //! Explains why a node applied an entry (§5.3, figure 2). The entry must be committed, and the node
 //! must have applied every earlier entry since it last started.
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::facts::Fact::{After, Does};
 use crate::why::facts::{Act, State, say};
@@ -15,9 +15,9 @@ use whitewater_sim::trace::{Record, RecordKind};
 impl Explainer<'_> {
     /// Blames a node whose lastApplied at the end of the run includes entries that never reached its
     /// state machine.
-    pub(super) fn check_skipped_applies_at_end(&mut self, node: NodeId, last_time_point: Moment) {
+    pub(super) fn check_skipped_applies_at_end(&mut self, node: NodeId, last_frame: FrameIndex) {
         let (state, trace_len) =
-            (self.recording.state(node, last_time_point), self.recording.trace().records().len());
+            (self.recording.state(node, last_frame), self.recording.trace().records().len());
         let (last_update_pos, applied_index) = self.last_state_machine_update(node, trace_len);
         let Some(step_pos) = self
             .find_step_skipping_entries(node, applied_index, (last_update_pos, trace_len))
@@ -27,30 +27,30 @@ impl Explainer<'_> {
         };
         // Some systems advance lastApplied when they hand entries to the state machine, shortly before the
         // apply. Blame the node only if it then sat idle for longer than an election timeout.
-        if self.inbox_idle_time(node, self.recording.moment_after(step_pos), last_time_point)
+        if self.inbox_idle_time(node, self.recording.frame_after(step_pos), last_frame)
             > self.recording.election_timeout_max
         {
             self.blame_skipped_apply(step_pos, applied_index);
         }
     }
 
-    pub(super) fn explain_apply(&mut self, node: NodeId, index: Index, until_time_point: Moment) {
+    pub(super) fn explain_apply(&mut self, node: NodeId, index: Index, until_frame: FrameIndex) {
         let recording = self.recording;
         let is_apply = |record: &Record| {
             record.node == node && record.what == RecordKind::Applied && record.event().log_index() == index
         };
         let last_apply = self
-            .records(0, recording.trace_len(until_time_point).max(self.min_search_end_pos(until_time_point)))
+            .records(0, recording.trace_len(until_frame).max(self.min_search_end_pos(until_frame)))
             .rfind(|(_, record)| is_apply(record));
         let Some((pos, record)) = last_apply else { return };
-        let time_point = recording.step_end(record.step, node);
+        let frame = recording.step_end(record.step, node);
         let entry_text = recording
-            .entry(node, index, time_point)
+            .entry(node, index, frame)
             .map_or(format!("entry {index}"), |entry| format_entry_with_command(index, entry));
         let start_step = self
             .last_record_pos(node, RecordKind::Started, 0, pos)
             .map_or(0, |start_pos| self.record_at(start_pos).step);
-        let step_ended = recording.moments()[time_point].ended == Some((record.step, node));
+        let step_ended = recording.frames()[frame].ended == Some((record.step, node));
         // A node that persists its commit index may apply at startup what it had committed before.
         let step_pos = recording.trace().step_start(record.step).map_or(pos, |(pos, _)| pos);
         if let Some(out_of_order_pos) = self.find_out_of_order_apply(node, pos) {
@@ -71,24 +71,24 @@ impl Explainer<'_> {
                 (LineTopic::Apply, format!("{node} applies {entry_text}")),
             );
         } else if step_ended
-            && let state = recording.state(node, time_point)
+            && let state = recording.state(node, frame)
             && (state.last_index + 1..=state.commit_index).contains(&index)
         {
-            let trigger = self.describe_trigger(node, time_point);
+            let trigger = self.describe_trigger(node, frame);
             let text = format!(
                 "{node} commits and applies index {index}{trigger}, although its log ends at index {}",
                 state.last_index
             );
             self.blame_record(pos, "§5.3", (LineTopic::Apply, text));
         } else if step_ended
-            && recording.state(node, time_point).up
-            && recording.state(node, time_point).commit_index < index
+            && recording.state(node, frame).up
+            && recording.state(node, frame).commit_index < index
         {
             let text = (
                 LineTopic::Apply,
                 say!(
                     "{node} applies {entry_text}, beyond its commitIndex {}",
-                    After(State::CommitIndex(recording.state(node, time_point).commit_index))
+                    After(State::CommitIndex(recording.state(node, frame).commit_index))
                 )
                 .stating(Does(Act::Applies(index))),
             );
@@ -101,7 +101,7 @@ impl Explainer<'_> {
                 (LineTopic::Apply, format!("{node} applies {entry_text}")),
             );
         }
-        self.queue_explanation(ExplainTask::Commit(node, index, time_point));
+        self.queue_explanation(ExplainTask::Commit(node, index, frame));
     }
 
     /// Checks an apply in a step that was cut short by the end of the run, so that only the step's
@@ -113,25 +113,18 @@ impl Explainer<'_> {
         if self.check_interrupted_append(&append) {
             return true;
         }
-        let ReceivedAppend {
-            node,
-            leader,
-            prev_index,
-            last_index,
-            send_time_point,
-            time_point_before_arrival,
-            ..
-        } = append;
-        let Some(local_entry) = self.recording.entry(node, index, time_point_before_arrival) else {
+        let ReceivedAppend { node, leader, prev_index, last_index, send_frame, frame_before_arrival, .. } =
+            append;
+        let Some(local_entry) = self.recording.entry(node, index, frame_before_arrival) else {
             return false;
         };
-        let leader_entry = self.recording.entry(leader, index, send_time_point);
+        let leader_entry = self.recording.entry(leader, index, send_frame);
         let apply_event = apply_record.event();
         let applied_local_entry = local_entry
             .command
             .map_or(apply_event.request().is_none(), |command| apply_event.concerns_command(command));
-        let is_known_to_match = index <= prev_index
-            || index <= self.recording.state(node, time_point_before_arrival).commit_index;
+        let is_known_to_match =
+            index <= prev_index || index <= self.recording.state(node, frame_before_arrival).commit_index;
         if !applied_local_entry
             || is_known_to_match
             || leader_entry.is_some_and(|leader_entry| leader_entry.command == local_entry.command)
@@ -220,7 +213,7 @@ impl Explainer<'_> {
             self.queue_explanation(ExplainTask::SnapshotWrite(
                 node,
                 snapshot_index.into(),
-                self.recording.moment_before(last_update_pos),
+                self.recording.frame_before(last_update_pos),
             ));
             let text = format!(
                 "{} but does not restore its snapshot at index {snapshot_index}",
@@ -253,21 +246,21 @@ impl Explainer<'_> {
     ) -> Option<usize> {
         let recording = self.recording;
         let step_end = recording.step_end(self.record_at(start_pos).step, node);
-        let time_point = recording
+        let frame = recording
             .history(node)
-            .first_moment_where(step_end, |state| state.up && state.last_applied > applied_index)?;
-        recording.step_event(node, time_point).map(|(pos, _)| pos).filter(|pos| *pos < end_pos)
+            .first_frame_where(step_end, |state| state.up && state.last_applied > applied_index)?;
+        recording.step_event(node, frame).map(|(pos, _)| pos).filter(|pos| *pos < end_pos)
     }
 
     /// Blames the step at trace position `pos` for advancing lastApplied beyond `applied_index` without
     /// applying the entries in between.
     fn blame_skipped_apply(&mut self, pos: usize, applied_index: Index) {
         let event = self.record_at(pos);
-        let (node, time_point) = (event.node, self.recording.step_end(event.step, event.node));
-        let last_applied = self.recording.state(node, time_point).last_applied;
+        let (node, frame) = (event.node, self.recording.step_end(event.step, event.node));
+        let last_applied = self.recording.state(node, frame).last_applied;
         let skipped_entries_text = match self
             .recording
-            .entry(node, last_applied, time_point)
+            .entry(node, last_applied, frame)
             .filter(|_| last_applied == applied_index + 1)
         {
             Some(entry) => format_entry_with_command(last_applied, entry),
@@ -290,38 +283,38 @@ impl Explainer<'_> {
         );
         let step_end = recording.step_end(self.record_at(last_update_pos).step, node);
         let last_applied_regressed_at =
-            recording.history(node).first_moment_where(step_end, |state| state.last_applied < applied_index);
+            recording.history(node).first_frame_where(step_end, |state| state.last_applied < applied_index);
         // If an earlier step left lastApplied below the index of the state machine, blame that step instead
         // of the repeated apply.
-        match last_applied_regressed_at.filter(|time_point| {
-            recording.step_event(node, *time_point).is_some_and(|(_, event)| event.step < record.step)
+        match last_applied_regressed_at.filter(|frame| {
+            recording.step_event(node, *frame).is_some_and(|(_, event)| event.step < record.step)
         }) {
-            Some(time_point) if recording.state(node, time_point).last_applied + 1 == index => {
+            Some(frame) if recording.state(node, frame).last_applied + 1 == index => {
                 self.add_line(Priority::OUT_OF_ORDER_APPLY, pos, "", (LineTopic::Apply, text));
                 let text = format!(
                     "{node} has lastApplied {}{}, although its state machine is at index {applied_index}",
                     index - 1,
-                    self.describe_trigger(node, time_point)
+                    self.describe_trigger(node, frame)
                 );
-                self.blame_step(node, time_point, "figure 2", text);
+                self.blame_step(node, frame, "figure 2", text);
             }
             _ => self.blame_record(pos, "figure 2", (LineTopic::Apply, text)),
         }
     }
 
     /// Returns a lower bound for the end position of a trace search that covers the run up to
-    /// `until_time_point`. That is `usize::MAX` if `until_time_point` is the end of the run, because an
+    /// `until_frame`. That is `usize::MAX` if `until_frame` is the end of the run, because an
     /// unfinished final step writes trace records after the last recorded state. Otherwise it is 0.
-    pub(super) fn min_search_end_pos(&self, until_time_point: Moment) -> usize {
-        let last_time_point = self.recording.moments().len().saturating_sub(1);
-        if until_time_point >= last_time_point { usize::MAX } else { 0 }
+    pub(super) fn min_search_end_pos(&self, until_frame: FrameIndex) -> usize {
+        let last_frame = self.recording.frames().len().saturating_sub(1);
+        if until_frame >= last_frame { usize::MAX } else { 0 }
     }
 
     /// Lists the entry that each node holds at `index`. The explanation falls back on this list when no
     /// cause was found.
-    pub(super) fn describe_entries_at(&self, index: Index, time_point: Moment) -> String {
+    pub(super) fn describe_entries_at(&self, index: Index, frame: FrameIndex) -> String {
         let describe_node_entry = |node: NodeId| {
-            let entry = self.recording.entry(node, index, time_point);
+            let entry = self.recording.entry(node, index, frame);
             entry.map(|entry| format!("{} on {node}", format_entry_with_command(index, entry)))
         };
         join_list(self.node_ids().filter_map(describe_node_entry))

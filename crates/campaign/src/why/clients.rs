@@ -44,8 +44,8 @@ impl Explainer<'_> {
     /// Explains a node's reply to a client command.
     fn explain_reply(&mut self, command: Command, pos: usize, reply: &Record) {
         let (node, index) = (reply.node, reply.event().log_index());
-        let time_point = self.recording.step_end(reply.step, node);
-        let state = self.recording.state(node, time_point);
+        let frame = self.recording.step_end(reply.step, node);
+        let state = self.recording.state(node, frame);
         let operation_text = self.describe_operation(command);
         let client_operation =
             self.verdict.history.as_ref().and_then(|history| history.get_retained(command));
@@ -64,14 +64,14 @@ impl Explainer<'_> {
         });
         // A node's commitIndex is recorded only when a step ends, so a reply from a step that never
         // finished cannot be checked against it.
-        let step_ended = self.recording.moments()[time_point].ended == Some((reply.step, node));
+        let step_ended = self.recording.frames()[frame].ended == Some((reply.step, node));
         if step_ended && state.up && !was_applied && state.commit_index < index {
             let text = format!(
                 "{node} replies to {command}{operation_text} before entry {index} is committed (commitIndex {})",
                 state.commit_index
             );
             self.blame_record(pos, "§5.3", text);
-            self.queue_explanation(ExplainTask::EntryOrigin(node, index, time_point));
+            self.queue_explanation(ExplainTask::EntryOrigin(node, index, frame));
         } else if step_ended && state.up && !was_applied && self.was_unapplied(index, pos) {
             let text = format!(
                 "{node} replies to {command}{operation_text} before it has applied entry {index}, so there is no result yet; \
@@ -80,7 +80,7 @@ impl Explainer<'_> {
             self.blame_record(pos, "figure 2", text);
         } else if step_ended
             && client_operation.is_some_and(|client_operation| !client_operation.operation.is_read())
-            && let Some(entry) = self.recording.entry(node, index, time_point)
+            && let Some(entry) = self.recording.entry(node, index, frame)
             && entry.command != Some(command)
             && self.was_never_applied(pos)
         {
@@ -89,11 +89,11 @@ impl Explainer<'_> {
                 format_entry_with_command(index, entry)
             );
             self.blame_record(pos, "figure 2", text);
-            self.queue_explanation(ExplainTask::Commit(node, index, time_point));
+            self.queue_explanation(ExplainTask::Commit(node, index, frame));
         } else {
             let text = format!("{node} replies to {command}{operation_text} at index {index}");
             self.add_line(Priority::CLIENT_REPLY, pos, "§8", text);
-            self.queue_explanation(ExplainTask::Commit(node, index, time_point));
+            self.queue_explanation(ExplainTask::Commit(node, index, frame));
         }
     }
 
@@ -168,7 +168,7 @@ impl Explainer<'_> {
                 self.queue_explanation(ExplainTask::SnapshotRestore(
                     node,
                     snapshot_index,
-                    self.recording.moment_after(pos),
+                    self.recording.frame_after(pos),
                 ));
             }
         }
@@ -190,7 +190,7 @@ impl Explainer<'_> {
                 let entry = log_change.entries.get((index - log_change.from) as usize);
                 entry.is_some_and(|entry| entry.command == Some(command))
             });
-            appending_change.map(|log_change| self.recording.trace_len(log_change.moment))
+            appending_change.map(|log_change| self.recording.trace_len(log_change.frame))
         };
         self.node_ids().filter_map(append_pos_on_node).min().unwrap_or(usize::MAX)
     }

@@ -2,7 +2,7 @@
 //! replicas, and a follower learns the commit index from the leader. For each replica that the
 //! leader counted, this module checks that the replica held the entry durably.
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::recording::node_history::NodeState;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::facts::Fact::{After, WhenSent};
@@ -27,23 +27,22 @@ pub(super) struct Ack {
 }
 
 impl Explainer<'_> {
-    pub(super) fn explain_commit(&mut self, node: NodeId, index: Index, until_time_point: Moment) {
+    pub(super) fn explain_commit(&mut self, node: NodeId, index: Index, until_frame: FrameIndex) {
         let recording = self.recording;
         let has_committed = |state: &NodeState| state.up && state.commit_index >= index;
-        let Some(time_point) = recording.history(node).state_matches_since(until_time_point, has_committed)
-        else {
+        let Some(frame) = recording.history(node).state_matches_since(until_frame, has_committed) else {
             return;
         };
-        let state = recording.state(node, time_point);
-        let Some(entry) = recording.entry(node, index, time_point) else { return };
-        let Some((pos, event)) = recording.step_event(node, time_point) else { return };
-        let state_before = recording.state(node, recording.moment_before(pos));
+        let state = recording.state(node, frame);
+        let Some(entry) = recording.entry(node, index, frame) else { return };
+        let Some((pos, event)) = recording.step_event(node, frame) else { return };
+        let state_before = recording.state(node, recording.frame_before(pos));
         match (state.role, event.what) {
-            (Role::Leader, _) => self.explain_leader_commit(node, index, entry, time_point, pos),
+            (Role::Leader, _) => self.explain_leader_commit(node, index, entry, frame, pos),
             // A leader that commits its own removal steps down in the same step, so the node may no longer be
             // leader at the end of the committing step.
             _ if state_before.up && (state_before.role, state_before.term) == (Role::Leader, state.term) => {
-                self.explain_leader_commit(node, index, entry, time_point, pos);
+                self.explain_leader_commit(node, index, entry, frame, pos);
             }
             (Role::Follower | Role::Candidate, RecordKind::Received(kind))
                 if AdminEvent::from_record(event).is_none() =>
@@ -51,12 +50,12 @@ impl Explainer<'_> {
                 self.explain_follower_commit(node, index, entry, pos, kind);
             }
             (Role::Follower | Role::Candidate, RecordKind::Started)
-                if self.was_committed_before_restart(node, index, entry, time_point) => {}
+                if self.was_committed_before_restart(node, index, entry, frame) => {}
             (Role::Follower | Role::Candidate, _) => {
-                self.explain_local_commit(node, index, entry, time_point, pos)
+                self.explain_local_commit(node, index, entry, frame, pos)
             }
         }
-        self.queue_explanation(ExplainTask::EntryOrigin(node, index, time_point));
+        self.queue_explanation(ExplainTask::EntryOrigin(node, index, frame));
     }
 
     /// Explains a commit by a non-leader in a step that handles no message.
@@ -65,7 +64,7 @@ impl Explainer<'_> {
         node: NodeId,
         index: Index,
         entry: Entry,
-        time_point: Moment,
+        frame: FrameIndex,
         pos: usize,
     ) {
         let trigger = self.fields.format_trigger(self.record_at(pos));
@@ -78,14 +77,14 @@ impl Explainer<'_> {
         });
         let Some((_, message)) = messages.next_back() else {
             let text = say!("{}, without hearing from a leader", text);
-            return self.blame_step(node, time_point, "§5.3", (LineTopic::Commit, text));
+            return self.blame_step(node, frame, "§5.3", (LineTopic::Commit, text));
         };
         if self.node_ids().all(|other| self.highest_commit_index(other, pos) < index) {
             let text = say!("{}, although no node has committed it", text);
-            return self.blame_step(node, time_point, "§5.3", (LineTopic::Commit, text));
+            return self.blame_step(node, frame, "§5.3", (LineTopic::Commit, text));
         }
-        self.add_step_line(Priority::FOLLOWER_COMMIT, node, time_point, "§5.3", (LineTopic::Commit, text));
-        self.queue_explanation(ExplainTask::Commit(message.peer, index, time_point));
+        self.add_step_line(Priority::FOLLOWER_COMMIT, node, frame, "§5.3", (LineTopic::Commit, text));
+        self.queue_explanation(ExplainTask::Commit(message.peer, index, frame));
     }
 
     /// Returns true if a node that has just started may consider `index` committed: either the node's
@@ -95,25 +94,21 @@ impl Explainer<'_> {
         node: NodeId,
         index: Index,
         entry: Entry,
-        time_point: Moment,
+        frame: FrameIndex,
     ) -> bool {
         let recording = self.recording;
-        let earlier_states = recording
-            .history(node)
-            .frames
-            .iter()
-            .rev()
-            .skip_while(|(state_time_point, _)| *state_time_point >= time_point);
+        let earlier_states =
+            recording.history(node).frames.iter().rev().skip_while(|(state_frame, _)| *state_frame >= frame);
         let has_committed = |state: &NodeState| state.up && state.commit_index >= index;
         let prior_commit = earlier_states
-            .map(|(state_time_point, state)| (*state_time_point, *state))
+            .map(|(state_frame, state)| (*state_frame, *state))
             .find(|(_, state)| has_committed(state));
-        let prior_commit = prior_commit
-            .filter(|(state_time_point, _)| recording.entry(node, index, *state_time_point) == Some(entry));
-        prior_commit.into_iter().for_each(|(state_time_point, _)| {
-            self.queue_explanation(ExplainTask::Commit(node, index, state_time_point))
+        let prior_commit =
+            prior_commit.filter(|(state_frame, _)| recording.entry(node, index, *state_frame) == Some(entry));
+        prior_commit.into_iter().for_each(|(state_frame, _)| {
+            self.queue_explanation(ExplainTask::Commit(node, index, state_frame))
         });
-        prior_commit.is_some() || recording.state(node, time_point).covered >= index
+        prior_commit.is_some() || recording.state(node, frame).covered >= index
     }
 
     /// Explains a commit that a leader decided by counting replicas.
@@ -122,32 +117,32 @@ impl Explainer<'_> {
         node: NodeId,
         index: Index,
         entry: Entry,
-        time_point: Moment,
+        frame: FrameIndex,
         pos: usize,
     ) {
-        let state = self.recording.state(node, time_point);
+        let state = self.recording.state(node, frame);
         let (term, commit_index) = (state.term, state.commit_index);
-        let acks = self.highest_acks_at(node, term, time_point);
+        let acks = self.highest_acks_at(node, term, frame);
         let acks_through_index: Vec<Ack> = acks.iter().copied().filter(|ack| ack.index >= index).collect();
         let replica_mask =
             acks_through_index.iter().fold(node.bit(), |node_mask, ack| node_mask | ack.peer.bit());
-        let commit_entry = self.recording.entry(node, commit_index, time_point);
+        let commit_entry = self.recording.entry(node, commit_index, frame);
         let commits_old_term = commit_entry.is_some_and(|commit_entry| commit_entry.term != term)
-            && !self.is_old_term_commit_safe(node, time_point, pos);
+            && !self.is_old_term_commit_safe(node, frame, pos);
         let entry_text = format_entry(index, entry);
-        let members = self.config_for_commit(node, index, time_point, replica_mask);
+        let members = self.config_for_commit(node, index, frame, replica_mask);
         // These are not all the replicas: a node whose ack is lost or on its way has the entry too.
         let tally_text =
-            self.describe_quorum_tally(QuorumKind::Commit, "acks", (node, time_point), members, replica_mask);
-        self.explain_quorum_config(QuorumKind::Commit, node, time_point, members, replica_mask);
-        let can_count_acks = self.are_acks_observable() || !self.may_have_received_ack(node, time_point);
+            self.describe_quorum_tally(QuorumKind::Commit, "acks", (node, frame), members, replica_mask);
+        self.explain_quorum_config(QuorumKind::Commit, node, frame, members, replica_mask);
+        let can_count_acks = self.are_acks_observable() || !self.may_have_received_ack(node, frame);
         if !can_count_acks {
             let text = (LineTopic::Commit, format!("{node} commits {entry_text}"));
             self.add_line(Priority::COMMIT_WITH_UNKNOWN_ACKS, pos, "§5.3", text);
         } else if !self.is_quorum(QuorumKind::Commit, members, replica_mask) {
-            self.report_stale_ack(node, index, replica_mask, time_point);
+            self.report_stale_ack(node, index, replica_mask, frame);
             self.report_ack_below_index(node, index, &acks, pos);
-            let trigger_text = self.describe_trigger(node, time_point);
+            let trigger_text = self.describe_trigger(node, frame);
             let text = (LineTopic::Commit, format!("{node} commits {entry_text} {tally_text}{trigger_text}"));
             self.blame_record(pos, "§5.3", text);
         } else if commits_old_term {
@@ -155,7 +150,7 @@ impl Explainer<'_> {
                 LineTopic::Commit,
                 format!(
                     "{node} commits {entry_text} in term {term} by counting {} ({})",
-                    self.tally_label(&acks_through_index, index, entry, time_point),
+                    self.tally_label(&acks_through_index, index, entry, frame),
                     format_node_list(replica_mask)
                 ),
             );
@@ -169,16 +164,15 @@ impl Explainer<'_> {
             let text = format!("{node} commits {entries} in term {term} {tally_text}");
             self.add_line(Priority::COMMIT_WITH_KNOWN_ACKS, pos, "§5.3", (LineTopic::Commit, text));
         }
-        let leader_log = self.recording.history(node).memory.entries_at(time_point);
+        let leader_log = self.recording.history(node).memory.entries_at(frame);
         acks_through_index.iter().for_each(|ack| self.check_acked_entries(node, index, &leader_log, *ack));
         if can_count_acks {
-            self.check_leader_durability(node, index, entry, (pos, time_point), replica_mask);
+            self.check_leader_durability(node, index, entry, (pos, frame), replica_mask);
         }
         if self.disputed_entry.is_some_and(|disputed_entry| disputed_entry == (index, entry)) {
-            let ack_origin =
-                |ack: &Ack| Some((ack.peer, self.sender_and_send_time_point(ack.arrival_pos)?.1));
+            let ack_origin = |ack: &Ack| Some((ack.peer, self.sender_and_send_frame(ack.arrival_pos)?.1));
             let replicas: Vec<_> =
-                acks_through_index.iter().filter_map(ack_origin).chain([(node, time_point)]).collect();
+                acks_through_index.iter().filter_map(ack_origin).chain([(node, frame)]).collect();
             replicas.iter().for_each(|(peer, sent_at)| {
                 self.queue_explanation(ExplainTask::EntryLoss(*peer, index, *sent_at))
             });
@@ -192,10 +186,9 @@ impl Explainer<'_> {
     }
 
     /// Calls the nodes that have acked an entry its replicas only if all of them had it, and still have it.
-    fn tally_label(&self, acks: &[Ack], index: Index, entry: Entry, time_point: Moment) -> &'static str {
+    fn tally_label(&self, acks: &[Ack], index: Index, entry: Entry, frame: FrameIndex) -> &'static str {
         let is_hollow = |ack: &Ack| {
-            self.acked_without_entry(*ack, index, entry)
-                || self.lacks_entry(ack.peer, index, entry, time_point)
+            self.acked_without_entry(*ack, index, entry) || self.lacks_entry(ack.peer, index, entry, frame)
         };
         if acks.iter().any(is_hollow) { "acks" } else { "replicas" }
     }
@@ -203,14 +196,14 @@ impl Explainer<'_> {
     /// Returns true if the follower that sent `ack` did not hold `entry` at `index` at the time of
     /// sending.
     fn acked_without_entry(&self, ack: Ack, index: Index, entry: Entry) -> bool {
-        self.sender_and_send_time_point(ack.arrival_pos)
-            .is_some_and(|(peer, time_point)| self.lacks_entry(peer, index, entry, time_point))
+        self.sender_and_send_frame(ack.arrival_pos)
+            .is_some_and(|(peer, frame)| self.lacks_entry(peer, index, entry, frame))
     }
 
-    fn lacks_entry(&self, node: NodeId, index: Index, entry: Entry, time_point: Moment) -> bool {
-        self.recording.state(node, time_point).up
-            && self.recording.entry(node, index, time_point) != Some(entry)
-            && !self.is_entry_unrecorded(node, index, time_point)
+    fn lacks_entry(&self, node: NodeId, index: Index, entry: Entry, frame: FrameIndex) -> bool {
+        self.recording.state(node, frame).up
+            && self.recording.entry(node, index, frame) != Some(entry)
+            && !self.is_entry_unrecorded(node, index, frame)
     }
 
     /// Adds an explanation line for the leader's latest received ack that stops short of `index`, if
@@ -225,7 +218,7 @@ impl Explainer<'_> {
                 && record.granted() == Some(true)
         });
         let Some((arrival_pos, ack)) = ack_below_index else { return };
-        let last_index = self.recording.state(node, self.recording.moment_before(arrival_pos)).last_index;
+        let last_index = self.recording.state(node, self.recording.frame_before(arrival_pos)).last_index;
         if last_index >= index {
             let text = format!(
                 "{node} receives {}'s {}, which does not cover entry {index}; its own last index is {last_index}",
@@ -238,12 +231,11 @@ impl Explainer<'_> {
 
     /// Adds an explanation line for the last stale ack that the leader may have counted: an ack from an
     /// earlier term that covers `index` and comes from a follower outside `replica_mask`.
-    fn report_stale_ack(&mut self, node: NodeId, index: Index, replica_mask: u64, time_point: Moment) {
-        let (recording, term) = (self.recording, self.recording.state(node, time_point).term);
+    fn report_stale_ack(&mut self, node: NodeId, index: Index, replica_mask: u64, frame: FrameIndex) {
+        let (recording, term) = (self.recording, self.recording.state(node, frame).term);
         let elected_pos =
-            self.last_record_pos(node, RecordKind::Became(Role::Leader), 0, recording.trace_len(time_point));
-        let Some((since_pos, (commit_pos, _))) = elected_pos.zip(recording.step_event(node, time_point))
-        else {
+            self.last_record_pos(node, RecordKind::Became(Role::Leader), 0, recording.trace_len(frame));
+        let Some((since_pos, (commit_pos, _))) = elected_pos.zip(recording.step_event(node, frame)) else {
             return;
         };
         let stale_ack = self.records(since_pos, commit_pos).rfind(|(_, record)| {
@@ -263,9 +255,9 @@ impl Explainer<'_> {
         }
     }
 
-    /// Returns each peer's highest ack that `node`, as leader of `term`, had received by `time_point`.
-    fn highest_acks_at(&self, node: NodeId, term: Term, time_point: Moment) -> Vec<Ack> {
-        self.highest_acks_before(node, term, self.recording.trace_len(time_point))
+    /// Returns each peer's highest ack that `node`, as leader of `term`, had received by `frame`.
+    fn highest_acks_at(&self, node: NodeId, term: Term, frame: FrameIndex) -> Vec<Ack> {
+        self.highest_acks_before(node, term, self.recording.trace_len(frame))
     }
 
     /// Returns each peer's highest ack that `node`, as leader of `term`, had received before trace
@@ -276,7 +268,7 @@ impl Explainer<'_> {
             let is_ack = record.what == RecordKind::Received(Kind::AppendEntriesReply)
                 && record.granted() == Some(true);
             // An ack beyond the leader's own last index cannot be valid, and is ignored below.
-            let last_index = || self.recording.state(node, self.recording.moment_before(pos)).last_index;
+            let last_index = || self.recording.state(node, self.recording.frame_before(pos)).last_index;
             if record.node != node || !is_ack || Term::from(record.term) != term {
                 continue;
             }
@@ -294,14 +286,14 @@ impl Explainer<'_> {
     }
 
     /// Returns, for each peer, the highest index that the peer had acknowledged to `leader` in `term`
-    /// by `time_point`.
+    /// by `frame`.
     pub(super) fn acked_indexes(
         &self,
         leader: NodeId,
         term: Term,
-        time_point: Moment,
+        frame: FrameIndex,
     ) -> Vec<(NodeId, Index)> {
-        self.highest_acks_at(leader, term, time_point).into_iter().map(|ack| (ack.peer, ack.index)).collect()
+        self.highest_acks_at(leader, term, frame).into_iter().map(|ack| (ack.peer, ack.index)).collect()
     }
 
     /// Returns true if the trace shows which AppendEntries replies succeeded and which index they
@@ -311,10 +303,10 @@ impl Explainer<'_> {
         self.recording.nodes() == 1 || self.fields.acks
     }
 
-    /// Returns true if, between its last election and `time_point`, `node` received an AppendEntries reply or a custom
+    /// Returns true if, between its last election and `frame`, `node` received an AppendEntries reply or a custom
     /// message that could be an acknowledgement.
     #[expect(clippy::wildcard_enum_match_arm, reason = "only messages can be acknowledgements")]
-    pub(super) fn may_have_received_ack(&self, node: NodeId, time_point: Moment) -> bool {
+    pub(super) fn may_have_received_ack(&self, node: NodeId, frame: FrameIndex) -> bool {
         let may_be_ack = |record: &Record| match record.what {
             RecordKind::Received(Kind::AppendEntriesReply | Kind::Other) => true,
             RecordKind::Received(kind @ Kind::Named(_)) => {
@@ -323,7 +315,7 @@ impl Explainer<'_> {
             }
             _ => false,
         };
-        let end_pos = self.recording.trace_len(time_point);
+        let end_pos = self.recording.trace_len(frame);
         let elected_pos =
             self.last_record_pos(node, RecordKind::Became(Role::Leader), 0, end_pos).unwrap_or(0);
         self.records(elected_pos, end_pos).any(|(_, record)| record.node == node && may_be_ack(record))
@@ -340,24 +332,20 @@ impl Explainer<'_> {
     ) {
         let recording = self.recording;
         let Some(send_pos) = recording.trace().send_pos(ack.arrival_pos) else { return };
-        let Some((peer, time_point)) = self.sender_and_send_time_point(ack.arrival_pos) else { return };
+        let Some((peer, frame)) = self.sender_and_send_frame(ack.arrival_pos) else { return };
         let step = recording.trace().records()[send_pos].step;
-        let step_ended = recording.moments()[time_point].ended == Some((step, peer));
+        let step_ended = recording.frames()[frame].ended == Some((step, peer));
         if let Some(mismatch_index) =
-            first_mismatch_index(leader_log, &recording.history(peer).memory.entries_at(time_point), index)
+            first_mismatch_index(leader_log, &recording.history(peer).memory.entries_at(frame), index)
                 .filter(|_| step_ended)
         {
-            self.mismatched_acks.extend(self.describe_mismatched_ack(leader, send_pos, time_point));
-            return self.explain_log_divergence(leader, peer, mismatch_index, (step, time_point));
+            self.mismatched_acks.extend(self.describe_mismatched_ack(leader, send_pos, frame));
+            return self.explain_log_divergence(leader, peer, mismatch_index, (step, frame));
         }
-        let disk_time_point = self.disk_state_time_point(peer, send_pos);
+        let disk_frame = self.disk_state_frame(peer, send_pos);
         if self.is_fsync_required()
-            && first_mismatch_index(
-                leader_log,
-                &recording.history(peer).disk.entries_at(disk_time_point),
-                index,
-            )
-            .is_some()
+            && first_mismatch_index(leader_log, &recording.history(peer).disk.entries_at(disk_frame), index)
+                .is_some()
         {
             let event_pos = recording.trace().step_start(step).map_or(send_pos, |(pos, _)| pos);
             let text = (LineTopic::Log, self.describe_unpersisted_ack(event_pos, ack.index, leader));
@@ -375,17 +363,16 @@ impl Explainer<'_> {
         &self,
         leader: NodeId,
         send_pos: usize,
-        time_point: Moment,
+        frame: FrameIndex,
     ) -> Option<(usize, String)> {
         let (recording, ack) = (self.recording, self.record_at(send_pos));
         let (peer, index, term) = (ack.node, self.fields.read(ack).last_index()?, Term::from(ack.term));
         let (pos, event) = recording.trace().step_start(ack.step)?;
         let (local_entry, leader_entry) =
-            (recording.entry(peer, index, time_point), recording.entry(leader, index, time_point)?);
-        let is_same_term =
-            [peer, leader].into_iter().all(|node| recording.state(node, time_point).term == term);
-        let is_committed_or_compacted = index <= recording.state(peer, time_point).commit_index
-            || self.is_entry_unrecorded(peer, index, time_point);
+            (recording.entry(peer, index, frame), recording.entry(leader, index, frame)?);
+        let is_same_term = [peer, leader].into_iter().all(|node| recording.state(node, frame).term == term);
+        let is_committed_or_compacted = index <= recording.state(peer, frame).commit_index
+            || self.is_entry_unrecorded(peer, index, frame);
         let text = format!(
             "{peer} acks index {index}{}; it has {} where {leader} has {}",
             self.fields.format_trigger(event),
@@ -393,9 +380,9 @@ impl Explainer<'_> {
             format_entry(index, leader_entry)
         );
         // The leader's own message may have carried the wrong entry.
-        let origin = recording.history(peer).memory.last_change(index, time_point);
+        let origin = recording.history(peer).memory.last_change(index, frame);
         let is_as_received = local_entry.is_some()
-            && origin.and_then(|change| recording.step_event(peer, change.moment)).is_some_and(
+            && origin.and_then(|change| recording.step_event(peer, change.frame)).is_some_and(
                 |(_, message)| {
                     (message.what, message.peer, message.term)
                         == (RecordKind::Received(Kind::AppendEntries), leader, ack.term)
@@ -429,17 +416,16 @@ impl Explainer<'_> {
 
     /// Returns true if a leader may commit an entry from an earlier term (§5.4.2): either every voter
     /// has the entry on disk, or some node had already committed the entry.
-    fn is_old_term_commit_safe(&self, node: NodeId, time_point: Moment, pos: usize) -> bool {
-        let NodeState { commit_index: index, members: config, .. } = self.recording.state(node, time_point);
+    fn is_old_term_commit_safe(&self, node: NodeId, frame: FrameIndex, pos: usize) -> bool {
+        let NodeState { commit_index: index, members: config, .. } = self.recording.state(node, frame);
         let has_entry = |voter| {
-            self.recording.stored_entry(voter, index, time_point)
-                == self.recording.entry(node, index, time_point)
+            self.recording.stored_entry(voter, index, frame) == self.recording.entry(node, index, frame)
         };
         // If the checker flagged this commit as a violation, the leader cannot have known that every voter
         // had the entry.
         let commit_is_violation = self.verdict.violations().any(|violation| {
             violation.property == Property::CommittedByTheRule
-                && self.recording.step_end(violation.at.step, node) == time_point
+                && self.recording.step_end(violation.at.step, node) == frame
         });
         !commit_is_violation && nodes_in_mask(config.voters | config.outgoing).all(has_entry)
             || self.node_ids().any(|other_node| {
@@ -453,45 +439,43 @@ impl Explainer<'_> {
         leader: NodeId,
         peer: NodeId,
         mismatch_index: Index,
-        (step, time_point): (u32, Moment),
+        (step, frame): (u32, FrameIndex),
     ) {
         let recording = self.recording;
-        let last_write_time_point = |node: NodeId| {
+        let last_write_frame = |node: NodeId| {
             recording
                 .history(node)
                 .memory
-                .last_change(mismatch_index, time_point)
-                .map(|log_change| log_change.moment)
+                .last_change(mismatch_index, frame)
+                .map(|log_change| log_change.frame)
         };
-        let first_write_time_point =
-            last_write_time_point(peer).into_iter().chain(last_write_time_point(leader)).min().unwrap_or(0);
+        let first_write_frame =
+            last_write_frame(peer).into_iter().chain(last_write_frame(leader)).min().unwrap_or(0);
         let append_request =
             recording.trace().step_start(step).and_then(|(pos, _)| self.append_received_at(pos));
         let is_blamed = append_request.is_some_and(|append| self.check_append_rules(&append));
-        if !is_blamed
-            && !self.check_appends_between(peer, mismatch_index, (first_write_time_point, time_point))
-        {
-            self.queue_explanation(ExplainTask::EntryOrigin(peer, mismatch_index, time_point));
-            self.queue_explanation(ExplainTask::EntryOrigin(leader, mismatch_index, time_point));
+        if !is_blamed && !self.check_appends_between(peer, mismatch_index, (first_write_frame, frame)) {
+            self.queue_explanation(ExplainTask::EntryOrigin(peer, mismatch_index, frame));
+            self.queue_explanation(ExplainTask::EntryOrigin(leader, mismatch_index, frame));
         }
     }
 
     /// Explains a follower that acknowledged entries that differ from the leader's. The leader trusts
     /// the ack, and so never sends the correct entries.
-    pub(super) fn explain_mismatched_ack(&mut self, leader: NodeId, peer: NodeId, last_time_point: Moment) {
+    pub(super) fn explain_mismatched_ack(&mut self, leader: NodeId, peer: NodeId, last_frame: FrameIndex) {
         let recording = self.recording;
-        let term = recording.state(leader, last_time_point).term;
+        let term = recording.state(leader, last_frame).term;
         let Some(ack) =
-            self.highest_acks_at(leader, term, last_time_point).into_iter().find(|ack| ack.peer == peer)
+            self.highest_acks_at(leader, term, last_frame).into_iter().find(|ack| ack.peer == peer)
         else {
             return;
         };
-        let (Some(send_pos), Some((_, time_point))) =
-            (recording.trace().send_pos(ack.arrival_pos), self.sender_and_send_time_point(ack.arrival_pos))
+        let (Some(send_pos), Some((_, frame))) =
+            (recording.trace().send_pos(ack.arrival_pos), self.sender_and_send_frame(ack.arrival_pos))
         else {
             return;
         };
-        let memory_log_of = |node: NodeId| recording.history(node).memory.entries_at(time_point);
+        let memory_log_of = |node: NodeId| recording.history(node).memory.entries_at(frame);
         if let Some(mismatch_index) =
             first_mismatch_index(&memory_log_of(leader), &memory_log_of(peer), ack.index)
         {
@@ -501,21 +485,20 @@ impl Explainer<'_> {
                 leader,
                 peer,
                 mismatch_index,
-                (recording.trace().records()[send_pos].step, time_point),
+                (recording.trace().records()[send_pos].step, frame),
             );
         }
     }
 
-    /// Returns the time point whose recorded state best represents `node`'s disk at trace position
+    /// Returns the frame whose recorded state best represents `node`'s disk at trace position
     /// `pos`. That is the last one before `pos`, or the next one if an fsync completed in between. The
     /// latter may count too many writes as durable, but never blames a correct node.
-    pub(super) fn disk_state_time_point(&self, node: NodeId, pos: usize) -> Moment {
-        let (time_point_before, time_point_after) =
-            (self.recording.moment_before(pos), self.recording.moment_after(pos));
-        let mut records_between = self.records(self.recording.trace_len(time_point_before), pos);
+    pub(super) fn disk_state_frame(&self, node: NodeId, pos: usize) -> FrameIndex {
+        let (frame_before, frame_after) = (self.recording.frame_before(pos), self.recording.frame_after(pos));
+        let mut records_between = self.records(self.recording.trace_len(frame_before), pos);
         let has_synced =
             records_between.any(|(_, record)| record.node == node && record.what == RecordKind::Synced);
-        if has_synced { time_point_after } else { time_point_before }
+        if has_synced { frame_after } else { frame_before }
     }
 
     /// Blames a leader that needed its own copy of the entry to reach a commit quorum, while that copy
@@ -525,15 +508,15 @@ impl Explainer<'_> {
         node: NodeId,
         index: Index,
         entry: Entry,
-        (pos, time_point): (usize, Moment),
+        (pos, frame): (usize, FrameIndex),
         replica_mask: u64,
     ) {
-        let members = self.config_for_commit(node, index, time_point, replica_mask);
+        let members = self.config_for_commit(node, index, frame, replica_mask);
         let needs_own_copy = self.is_quorum(QuorumKind::Commit, members, replica_mask)
             && !self.is_quorum(QuorumKind::Commit, members, replica_mask & !node.bit());
         if needs_own_copy
             && self.is_fsync_required()
-            && self.recording.stored_entry(node, index, time_point) != Some(entry)
+            && self.recording.stored_entry(node, index, frame) != Some(entry)
         {
             let text = (
                 LineTopic::Commit,
@@ -543,7 +526,7 @@ impl Explainer<'_> {
                     self.describe_quorum_tally(
                         QuorumKind::Commit,
                         "acks",
-                        (node, time_point),
+                        (node, frame),
                         members,
                         replica_mask & !node.bit()
                     )
@@ -560,10 +543,10 @@ impl Explainer<'_> {
         let leader = record.peer;
         let append = self.append_received_at(pos);
         let is_blamed = append.is_some_and(|append| self.check_append_rules(&append));
-        let Some((_, send_time_point)) = self.sender_and_send_time_point(pos) else { return };
+        let Some((_, send_frame)) = self.sender_and_send_frame(pos) else { return };
         let verified_index = self.fields.read(record).last_index();
-        let leader_entry = self.recording.entry(leader, index, send_time_point);
-        let is_leader_up = self.recording.state(leader, send_time_point).up;
+        let leader_entry = self.recording.entry(leader, index, send_frame);
+        let is_leader_up = self.recording.state(leader, send_frame).up;
         let differs_from_leader = is_leader_up && leader_entry != Some(entry);
         // A bare heartbeat is the one message whose sender answers for its commit index, by capping it at the matchIndex.
         let is_verified_by_receiver = kind != Kind::AppendEntries && kind.standard_name() != "Heartbeat";
@@ -599,9 +582,7 @@ impl Explainer<'_> {
             self.blame_commit_on_heartbeat(pos, index, entry);
         } else if let Some(sent_state) =
             self.finished_step_end(record.cause, leader).map(|end| self.recording.state(leader, end))
-            && self
-                .highest_commit_index(leader, self.recording.trace_len(send_time_point))
-                .max(sent_state.covered)
+            && self.highest_commit_index(leader, self.recording.trace_len(send_frame)).max(sent_state.covered)
                 < index
         {
             let text = say!(
@@ -616,7 +597,7 @@ impl Explainer<'_> {
                 (LineTopic::Commit, format!("{node} learns from {leader} that index {index} is committed"));
             self.add_line(Priority::FOLLOWER_COMMIT, pos, "§5.3", text);
         }
-        self.queue_explanation(ExplainTask::Commit(leader, index, send_time_point));
+        self.queue_explanation(ExplainTask::Commit(leader, index, send_frame));
     }
 
     /// The heartbeat at `pos` has made a follower commit its own `entry`, which the leader does not have. The commit index

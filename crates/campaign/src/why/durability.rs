@@ -37,13 +37,13 @@ fn committed_entry_in_evidence(evidence: &[Evidence]) -> Option<(At, Index, Opti
 impl Explainer<'_> {
     pub(super) fn explain_non_durable_commit(&mut self, violation: &Finding, evidence: &[Evidence]) {
         let Some((commit_location, index, command)) = committed_entry_in_evidence(evidence) else { return };
-        let time_point = self.recording.step_end(commit_location.step, commit_location.node);
+        let frame = self.recording.step_end(commit_location.step, commit_location.node);
         command.into_iter().for_each(|command| self.queue_explanation(ExplainTask::ClientResponse(command)));
         evidence.iter().for_each(|evidence_item| self.report_durable_copy_count(violation, evidence_item));
-        if self.set_investigated_entry(commit_location.node, index, time_point).is_some() {
-            self.queue_explanation(ExplainTask::Commit(commit_location.node, index, time_point));
-            let violation_time_point = self.recording.step_end(violation.at.step, violation.at.node);
-            self.node_ids().for_each(|node| self.enqueue_if_entry_lost(node, violation_time_point));
+        if self.set_investigated_entry(commit_location.node, index, frame).is_some() {
+            self.queue_explanation(ExplainTask::Commit(commit_location.node, index, frame));
+            let violation_frame = self.recording.step_end(violation.at.step, violation.at.node);
+            self.node_ids().for_each(|node| self.enqueue_if_entry_lost(node, violation_frame));
         }
         self.run_explain_tasks();
         self.report_data_loss_fault(violation.at, index);
@@ -104,7 +104,7 @@ impl Explainer<'_> {
         let Some((pos, use_of_commit)) = self.first_use_of_commit(location.step, index, command) else {
             return;
         };
-        let state = recording.state(node, recording.moment_before(step_start_pos));
+        let state = recording.state(node, recording.frame_before(step_start_pos));
         // A sole voter can win an election and commit within one step. Any other non-leader just follows
         // the leader's commit index, and is not at fault.
         let is_sole_voter = self.is_quorum(QuorumKind::Election, state.members, node.bit());
@@ -113,18 +113,18 @@ impl Explainer<'_> {
         }
         let acks = self.highest_acks_before(node, state.term, pos);
         let acks: Vec<_> = acks.into_iter().filter(|ack| ack.index >= index).collect();
-        let log = recording.history(node).memory.entries_at(recording.moment_before(step_start_pos));
+        let log = recording.history(node).memory.entries_at(recording.frame_before(step_start_pos));
         acks.iter().for_each(|ack| self.check_acked_entries(node, index, &log, *ack));
         let acked_peer_mask = acks.iter().fold(0, |node_mask, ack| node_mask | ack.peer.bit());
-        let stored_entry = recording.stored_entry(node, index, self.disk_state_time_point(node, pos));
+        let stored_entry = recording.stored_entry(node, index, self.disk_state_frame(node, pos));
         let is_durable = stored_entry.is_some()
             && log.get(index as usize - 1).is_none_or(|entry| stored_entry == Some(*entry));
         let replica_mask = acked_peer_mask | if is_durable { node.bit() } else { 0 };
-        let time_point = recording.step_end(location.step, node);
-        let members = self.config_for_commit(node, index, time_point, replica_mask);
+        let frame = recording.step_end(location.step, node);
+        let members = self.config_for_commit(node, index, frame, replica_mask);
         let can_count_acks = is_sole_voter
             || self.are_acks_observable()
-            || !self.may_have_received_ack(node, recording.moment_after(pos));
+            || !self.may_have_received_ack(node, recording.frame_after(pos));
         if !can_count_acks || self.is_quorum(QuorumKind::Commit, members, replica_mask) {
             return;
         }
@@ -146,7 +146,7 @@ impl Explainer<'_> {
             let quorum_count_text = self.describe_quorum_tally(
                 QuorumKind::Commit,
                 "acks",
-                (node, time_point),
+                (node, frame),
                 members,
                 acked_peer_mask | node.bit(),
             );

@@ -2,7 +2,7 @@
 //! voters formed a quorum, and whether each vote obeyed the election restriction (§5.4.1). Also
 //! checks that a node votes only once per term, even across restarts.
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::recording::indexed_trace::{received_kind, sent_kind};
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::facts::Fact::{Before, NotYet, VotedFor};
@@ -50,28 +50,23 @@ impl Explainer<'_> {
         let is_leader = |state: &crate::recording::node_history::NodeState| {
             state.role == Role::Leader && state.term == term
         };
-        let Some(time_point) = self.recording.history(node).first_moment_where(0, is_leader) else {
+        let Some(frame) = self.recording.history(node).first_frame_where(0, is_leader) else {
             return self.explain_unfinished_election(node, term);
         };
-        if self.check_leads_without_election(node, term, time_point) {
+        if self.check_leads_without_election(node, term, frame) {
             return;
         }
-        let replies = self.vote_replies_before(node, term, time_point, self.recording.trace_len(time_point));
+        let replies = self.vote_replies_before(node, term, frame, self.recording.trace_len(frame));
         let voter_mask =
             replies.granted_votes.iter().fold(node.bit(), |node_mask, (voter, _)| node_mask | voter.bit());
-        let can_count_votes = self.are_votes_observable(time_point) && !replies.has_unknown_result;
-        let missing_entry_clause = self.describe_missing_entry(node, time_point);
-        let members = self.config_used_for_quorum(QuorumKind::Election, node, time_point, voter_mask);
-        let vote_count_text = self.describe_quorum_tally(
-            QuorumKind::Election,
-            "votes",
-            (node, time_point),
-            members,
-            voter_mask,
-        );
-        self.explain_quorum_config(QuorumKind::Election, node, time_point, members, voter_mask);
+        let can_count_votes = self.are_votes_observable(frame) && !replies.has_unknown_result;
+        let missing_entry_clause = self.describe_missing_entry(node, frame);
+        let members = self.config_used_for_quorum(QuorumKind::Election, node, frame, voter_mask);
+        let vote_count_text =
+            self.describe_quorum_tally(QuorumKind::Election, "votes", (node, frame), members, voter_mask);
+        self.explain_quorum_config(QuorumKind::Election, node, frame, members, voter_mask);
         self.explain_election_start(node, term);
-        if (can_count_votes || self.is_elected_without_votes(node, term, time_point))
+        if (can_count_votes || self.is_elected_without_votes(node, term, frame))
             && !self.is_quorum(QuorumKind::Election, members, voter_mask)
         {
             let uncounted_clause = if replies.uncounted_reply_texts.is_empty() {
@@ -85,9 +80,9 @@ impl Explainer<'_> {
                     "{node} becomes leader of term {term} {vote_count_text}{uncounted_clause}{missing_entry_clause}"
                 ),
             );
-            self.blame_step(node, time_point, "§5.2", text);
+            self.blame_step(node, frame, "§5.2", text);
             if replies.uncounted_reply_texts.is_empty() {
-                self.show_earlier_votes(node, term, time_point, voter_mask);
+                self.show_earlier_votes(node, term, frame, voter_mask);
             }
         } else {
             let votes_clause = if can_count_votes { format!(" {vote_count_text}") } else { String::new() };
@@ -98,7 +93,7 @@ impl Explainer<'_> {
             self.add_step_line(
                 Priority::ELECTION,
                 node,
-                time_point,
+                frame,
                 if missing_entry_clause.is_empty() { "§5.2" } else { "§5.4.1" },
                 text,
             );
@@ -112,15 +107,15 @@ impl Explainer<'_> {
             self.queue_explanation(ExplainTask::Votes(voter, term));
         }
         self.queue_explanation(ExplainTask::Votes(node, term));
-        self.queue_leader_log_explanations(node, term, time_point);
+        self.queue_leader_log_explanations(node, term, frame);
     }
 
     /// Shows the votes of earlier terms that `node` has received since it started, if they complete the quorum that its
     /// `voters` are not.
-    fn show_earlier_votes(&mut self, node: NodeId, term: Term, time_point: Moment, mut voters: u64) {
-        let end_pos = self.recording.trace_len(time_point);
+    fn show_earlier_votes(&mut self, node: NodeId, term: Term, frame: FrameIndex, mut voters: u64) {
+        let end_pos = self.recording.trace_len(frame);
         let start_pos = self.last_record_pos(node, RecordKind::Started, 0, end_pos).unwrap_or(0);
-        let members = self.recording.state(node, time_point).members;
+        let members = self.recording.state(node, frame).members;
         let mut votes = Vec::new();
         for (pos, record) in self.records(start_pos, end_pos).rev() {
             if (record.node, record.what, record.granted())
@@ -146,7 +141,7 @@ impl Explainer<'_> {
     /// Explains a leader whose election is visible only in its messages, because the step that elected it never ended.
     fn explain_unfinished_election(&mut self, node: NodeId, term: Term) {
         let Some(pos) = self.first_leader_message(node, term) else { return };
-        let before = self.recording.moment_before(pos);
+        let before = self.recording.frame_before(pos);
         let replies = self.vote_replies_before(node, term, before, pos);
         let voters = replies.granted_votes.iter().fold(node.bit(), |voters, (voter, _)| voters | voter.bit());
         let members = self.config_used_for_quorum(QuorumKind::Election, node, before, voters);
@@ -173,16 +168,15 @@ impl Explainer<'_> {
         self.queue_explanation(ExplainTask::Votes(node, term));
     }
 
-    /// Blames a follower that makes itself leader of the term that it is in, in the step that ends at `time_point`.
+    /// Blames a follower that makes itself leader of the term that it is in, in the step that ends at `frame`.
     /// An election begins a new term (§5.2).
-    fn check_leads_without_election(&mut self, node: NodeId, term: Term, time_point: Moment) -> bool {
-        let Some((pos, event)) = self.recording.step_event(node, time_point) else { return false };
-        let before = self.recording.state(node, self.recording.moment_before(pos));
+    fn check_leads_without_election(&mut self, node: NodeId, term: Term, frame: FrameIndex) -> bool {
+        let Some((pos, event)) = self.recording.step_event(node, frame) else { return false };
+        let before = self.recording.state(node, self.recording.frame_before(pos));
         let votes =
             self.collect_votes(|voter_and_term| voter_and_term == (node, term)).into_values().flatten();
-        let sent_votes = votes
-            .filter(|(_, vote_pos)| *vote_pos < self.recording.trace_len(time_point))
-            .map(|(vote, _)| vote);
+        let sent_votes =
+            votes.filter(|(_, vote_pos)| *vote_pos < self.recording.trace_len(frame)).map(|(vote, _)| vote);
         let votes =
             Vec::from_iter(sent_votes.chain(before.stored_vote.filter(|_| before.stored_term == term)));
         let was_candidate = self
@@ -213,24 +207,24 @@ impl Explainer<'_> {
             text = say!("{}, and had voted for {vote}", text).stating(VotedFor(vote, term));
         }
         let text = text.stating(Before(State::Term(term))).stating(NotYet(Act::RequestsVotes(term)));
-        self.blame_step(node, time_point, "§5.2", (LineTopic::Election, text));
-        self.explain_quorum_config(QuorumKind::Election, node, time_point, before.members, node.bit());
+        self.blame_step(node, frame, "§5.2", (LineTopic::Election, text));
+        self.explain_quorum_config(QuorumKind::Election, node, frame, before.members, node.bit());
         true
     }
 
     /// Collects the RequestVote replies that `node` received before the trace position `end_pos`, since it entered
-    /// `term` or last restarted in that term, as of `time_point`.
+    /// `term` or last restarted in that term, as of `frame`.
     fn vote_replies_before(
         &self,
         node: NodeId,
         term: Term,
-        time_point: Moment,
+        frame: FrameIndex,
         end_pos: usize,
     ) -> VoteReplies {
         let is_in_term = |state: &crate::recording::node_history::NodeState| state.up && state.term == term;
-        let term_start_time_point =
-            self.recording.history(node).state_matches_since(time_point, is_in_term).unwrap_or(time_point);
-        let start_pos = self.recording.trace_len(term_start_time_point.saturating_sub(1));
+        let term_start_frame =
+            self.recording.history(node).state_matches_since(frame, is_in_term).unwrap_or(frame);
+        let start_pos = self.recording.trace_len(term_start_frame.saturating_sub(1));
         let mut replies = VoteReplies::default();
         for (pos, record) in self.records(start_pos, end_pos) {
             if record.node != node || record.what != RecordKind::Received(Kind::RequestVoteReply) {
@@ -256,42 +250,42 @@ impl Explainer<'_> {
         replies
     }
 
-    /// Returns true if votes can be counted from the trace: a RequestVoteReply was sent by `time_point`,
+    /// Returns true if votes can be counted from the trace: a RequestVoteReply was sent by `frame`,
     /// or the cluster has a single node.
-    fn are_votes_observable(&self, time_point: Moment) -> bool {
+    fn are_votes_observable(&self, frame: FrameIndex) -> bool {
         let is_reply = |record: &Record| record.what.message() == Some(Kind::RequestVoteReply);
         self.recording.nodes() == 1
-            || self.records(0, self.recording.trace_len(time_point)).any(|(_, record)| is_reply(record))
+            || self.records(0, self.recording.trace_len(frame)).any(|(_, record)| is_reply(record))
     }
 
     /// Returns true if `node` became leader in the very step in which its election timeout started
     /// `term`. The node cannot have received any vote by then.
-    fn is_elected_without_votes(&self, node: NodeId, term: Term, time_point: Moment) -> bool {
+    fn is_elected_without_votes(&self, node: NodeId, term: Term, frame: FrameIndex) -> bool {
         let is_timeout = self
             .recording
-            .step_event(node, time_point)
+            .step_event(node, frame)
             .is_some_and(|(_, event)| event.what == RecordKind::ElectionTimeout);
-        is_timeout && self.recording.state(node, time_point.saturating_sub(1)).term < term
+        is_timeout && self.recording.state(node, frame.saturating_sub(1)).term < term
     }
 
     /// Returns a clause such as ` without committed entry 3 (term 2)` if the new leader lacks the
     /// committed entry under investigation. Otherwise returns an empty string.
-    fn describe_missing_entry(&self, node: NodeId, time_point: Moment) -> String {
+    fn describe_missing_entry(&self, node: NodeId, frame: FrameIndex) -> String {
         let Some((index, entry)) =
-            self.disputed_entry.filter(|_| self.was_investigated_entry_committed(time_point))
+            self.disputed_entry.filter(|_| self.was_investigated_entry_committed(frame))
         else {
             return String::new();
         };
-        match self.recording.entry(node, index, time_point) {
+        match self.recording.entry(node, index, frame) {
             Some(local_entry) if local_entry == entry => String::new(),
-            _ if self.recording.state(node, time_point).term < entry.term => String::new(),
+            _ if self.recording.state(node, frame).term < entry.term => String::new(),
             Some(_) | None => format!(" without committed {}", format_entry(index, entry)),
         }
     }
 
-    /// Returns true if, before `time_point`, any node had committed the entry whose loss or divergence the
+    /// Returns true if, before `frame`, any node had committed the entry whose loss or divergence the
     /// explanation is about.
-    fn was_investigated_entry_committed(&self, time_point: Moment) -> bool {
+    fn was_investigated_entry_committed(&self, frame: FrameIndex) -> bool {
         let Some((index, entry)) = self.disputed_entry else { return false };
         let has_committed = |node: NodeId| {
             let earlier_states = self
@@ -299,25 +293,24 @@ impl Explainer<'_> {
                 .history(node)
                 .frames
                 .iter()
-                .take_while(|(state_time_point, _)| *state_time_point < time_point);
+                .take_while(|(state_frame, _)| *state_frame < frame);
             let mut committed_states = earlier_states.filter(|(_, state)| state.commit_index >= index);
-            committed_states.any(|(state_time_point, _)| {
-                self.recording.entry(node, index, *state_time_point) == Some(entry)
-            })
+            committed_states
+                .any(|(state_frame, _)| self.recording.entry(node, index, *state_frame) == Some(entry))
         };
         self.node_ids().any(has_committed)
     }
 
-    /// Returns the time point at which `node` first sent RequestVote for the term that the node has at
-    /// `time_point`.
-    fn vote_request_time_point(&self, node: NodeId, time_point: Moment) -> Option<Moment> {
-        let term = self.recording.state(node, time_point).term;
+    /// Returns the frame at which `node` first sent RequestVote for the term that the node has at
+    /// `frame`.
+    fn vote_request_frame(&self, node: NodeId, frame: FrameIndex) -> Option<FrameIndex> {
+        let term = self.recording.state(node, frame).term;
         let is_request = |record: &Record| {
             let kind = sent_kind(record.what).map(|(kind, _)| kind);
             record.node == node && kind == Some(Kind::RequestVote) && Term::from(record.term) == term
         };
         let (_, record) =
-            self.records(0, self.recording.trace_len(time_point)).find(|(_, record)| is_request(record))?;
+            self.records(0, self.recording.trace_len(frame)).find(|(_, record)| is_request(record))?;
         Some(self.recording.step_end(record.step, node))
     }
 
@@ -334,22 +327,19 @@ impl Explainer<'_> {
         let Some((_, first_grant)) = self.records(0, reply_pos).find(|(_, record)| is_grant(record)) else {
             return;
         };
-        let grant_time_point = self.recording.step_end(first_grant.step, voter);
-        let Some((request_pos, _)) = self.recording.step_event(voter, grant_time_point) else { return };
-        let Some((candidate, request_time_point)) =
-            self.sender_and_send_time_point(request_pos).filter(|(sender, _)| *sender == node)
+        let grant_frame = self.recording.step_end(first_grant.step, voter);
+        let Some((request_pos, _)) = self.recording.step_event(voter, grant_frame) else { return };
+        let Some((candidate, request_frame)) =
+            self.sender_and_send_frame(request_pos).filter(|(sender, _)| *sender == node)
         else {
             return;
         };
         let (voter_last_term, voter_last_index) =
-            self.last_log_ids_around_step(voter, grant_time_point).into_iter().min().unwrap_or_default();
-        let (last_term, index) = self
-            .last_log_ids_around_step(candidate, request_time_point)
-            .into_iter()
-            .max()
-            .unwrap_or_default();
+            self.last_log_ids_around_step(voter, grant_frame).into_iter().min().unwrap_or_default();
+        let (last_term, index) =
+            self.last_log_ids_around_step(candidate, request_frame).into_iter().max().unwrap_or_default();
         if (voter_last_term, voter_last_index) > (last_term, index) {
-            let snapshot_index = self.recording.state(voter, grant_time_point).covered;
+            let snapshot_index = self.recording.state(voter, grant_frame).covered;
             let compaction_clause = if snapshot_index > 0 && snapshot_index == voter_last_index {
                 ", all compacted into a snapshot"
             } else {
@@ -357,13 +347,13 @@ impl Explainer<'_> {
             };
             let text = format!(
                 "{node} starts an election for term {term}{}; its log {}",
-                self.describe_election_trigger(node, request_time_point),
+                self.describe_election_trigger(node, request_frame),
                 format_log_end((index, last_term))
             );
             self.add_step_line(
                 Priority::CANDIDATE_LAST_ENTRY,
                 node,
-                request_time_point,
+                request_frame,
                 "§5.2",
                 (LineTopic::Vote, text),
             );
@@ -381,19 +371,19 @@ impl Explainer<'_> {
 
     /// Describes the message, such as a TimeoutNow, that made `node` start an election. Returns an
     /// empty string if no message triggered the election.
-    fn describe_election_trigger(&self, node: NodeId, time_point: Moment) -> String {
+    fn describe_election_trigger(&self, node: NodeId, frame: FrameIndex) -> String {
         let event = self
             .recording
-            .step_event(node, time_point)
+            .step_event(node, frame)
             .filter(|(_, event)| matches!(event.what, RecordKind::Received(_)));
         event.map_or_else(String::new, |(_, event)| self.fields.format_trigger(event))
     }
 
     /// Returns the `(term, index)` of `node`'s last log entry both before and after the step that ended
-    /// at `time_point`.
-    pub(super) fn last_log_ids_around_step(&self, node: NodeId, time_point: Moment) -> [(Term, Index); 2] {
-        [time_point.saturating_sub(1), time_point].map(|time_point| {
-            let (index, term) = self.recording.last_log_id(node, time_point);
+    /// at `frame`.
+    pub(super) fn last_log_ids_around_step(&self, node: NodeId, frame: FrameIndex) -> [(Term, Index); 2] {
+        [frame.saturating_sub(1), frame].map(|frame| {
+            let (index, term) = self.recording.last_log_id(node, frame);
             (term, index)
         })
     }
@@ -401,27 +391,27 @@ impl Explainer<'_> {
     /// Queues follow-up explanations for a new leader that lacks the entry under investigation: where
     /// the leader's last entry came from, if that entry's higher term won the election, and what the
     /// leader holds in place of the missing entry.
-    fn queue_leader_log_explanations(&mut self, node: NodeId, term: Term, time_point: Moment) {
+    fn queue_leader_log_explanations(&mut self, node: NodeId, term: Term, frame: FrameIndex) {
         let Some((index, entry)) = self.disputed_entry else { return };
-        let local_entry = self.recording.entry(node, index, time_point);
-        let request_time_point = self.vote_request_time_point(node, time_point).unwrap_or(time_point);
-        let (last_index, last_term) = self.recording.last_log_id(node, request_time_point);
+        let local_entry = self.recording.entry(node, index, frame);
+        let request_frame = self.vote_request_frame(node, frame).unwrap_or(frame);
+        let (last_index, last_term) = self.recording.last_log_id(node, request_frame);
         if local_entry != Some(entry) && last_term > entry.term && last_index != index {
-            self.queue_explanation(ExplainTask::EntryOrigin(node, last_index, request_time_point));
+            self.queue_explanation(ExplainTask::EntryOrigin(node, last_index, request_frame));
         }
         if local_entry.is_some_and(|local_entry| local_entry != entry && local_entry.term < term) {
-            self.queue_explanation(ExplainTask::EntryOrigin(node, index, time_point));
+            self.queue_explanation(ExplainTask::EntryOrigin(node, index, frame));
         } else if local_entry.is_none() {
             self.queue_explanation(ExplainTask::EntryLoss(node, index, 0));
         }
     }
 
-    /// Explains a vote in `term` that `voter` had erased from its disk by `until_time_point`.
-    pub(super) fn explain_erased_vote(&mut self, voter: NodeId, term: Term, until_time_point: Moment) {
+    /// Explains a vote in `term` that `voter` had erased from its disk by `until_frame`.
+    pub(super) fn explain_erased_vote(&mut self, voter: NodeId, term: Term, until_frame: FrameIndex) {
         let Some(&(candidate, pos)) = self.votes_cast(voter, term).first() else { return };
         let text = format!("{voter} votes for {} in term {term}", candidate_name(voter, candidate));
         self.add_line(Priority::FIRST_VOTE_IN_TERM, pos, "§5.2", (LineTopic::Vote, text));
-        self.check_vote_cleared(voter, term, self.recording.moment_before(pos), until_time_point);
+        self.check_vote_cleared(voter, term, self.recording.frame_before(pos), until_frame);
     }
 
     pub(super) fn explain_votes(&mut self, voter: NodeId, term: Term) {
@@ -475,7 +465,7 @@ impl Explainer<'_> {
         }
         let evidence = self.recording.evidence(Property::OneVoteATerm);
         votes.retain(|&(candidate, pos)| {
-            let state = self.recording.state(candidate, self.recording.moment_before(pos));
+            let state = self.recording.state(candidate, self.recording.frame_before(pos));
             let is_named =
                 |item: &Evidence| (item.at.node, item.says) == (voter, Statement::Voted { candidate, term });
             state.role != Role::Leader || state.term != term || evidence.iter().any(is_named)
@@ -518,11 +508,11 @@ impl Explainer<'_> {
         second_vote_pos: usize,
     ) -> bool {
         let (candidate, first_vote_pos) = vote;
-        let (from_time_point, to_time_point) =
-            (self.recording.moment_before(first_vote_pos), self.recording.moment_after(second_vote_pos));
+        let (from_frame, to_frame) =
+            (self.recording.frame_before(first_vote_pos), self.recording.frame_after(second_vote_pos));
         if self.report_disk_wipe(voter, first_vote_pos, second_vote_pos, &format!("its vote in term {term}"))
-            || self.check_vote_cleared(voter, term, from_time_point, to_time_point)
-            || self.check_term_decrease(voter, from_time_point, to_time_point)
+            || self.check_vote_cleared(voter, term, from_frame, to_frame)
+            || self.check_term_decrease(voter, from_frame, to_frame)
         {
             return true;
         }
@@ -535,7 +525,7 @@ impl Explainer<'_> {
             .find(|(_, record)| record.node == voter && record.what == RecordKind::Started);
         let recovered_state = self
             .recording
-            .state(voter, self.recording.moment_after(restart_record.map_or(crash_pos, |(pos, _)| pos)));
+            .state(voter, self.recording.frame_after(restart_record.map_or(crash_pos, |(pos, _)| pos)));
         if recovered_state.stored_term == term && recovered_state.stored_vote == Some(candidate)
             || recovered_state.stored_term > term
         {
@@ -555,12 +545,12 @@ impl Explainer<'_> {
         }
         // A candidate may request votes before its vote for itself is durable, as long as the candidate
         // does not count its own vote yet.
-        let election_time_point = self
+        let election_frame = self
             .recording
             .history(voter)
-            .first_moment_where(0, |state| state.role == Role::Leader && state.term == term);
+            .first_frame_where(0, |state| state.role == Role::Leader && state.term == term);
         let has_vote_violation = !self.recording.evidence(Property::OneVoteATerm).is_empty();
-        let must_persist_vote = candidate != voter || election_time_point.is_some() || has_vote_violation;
+        let must_persist_vote = candidate != voter || election_frame.is_some() || has_vote_violation;
         if !self.check_ignored_disk_error(voter, first_vote_pos) && must_persist_vote {
             let persistence_clause =
                 if term_was_persisted { "without persisting the vote" } else { "before persisting it" };
@@ -581,22 +571,22 @@ impl Explainer<'_> {
         &mut self,
         voter: NodeId,
         term: Term,
-        from_time_point: Moment,
-        to_time_point: Moment,
+        from_frame: FrameIndex,
+        to_frame: FrameIndex,
     ) -> bool {
         let recording = self.recording;
         let state_changes = recording
             .history(voter)
             .frames
             .iter()
-            .filter(|(time_point, _)| (from_time_point..=to_time_point).contains(time_point));
-        let mut previous_state = recording.state(voter, from_time_point);
-        for (time_point, state) in state_changes {
+            .filter(|(frame, _)| (from_frame..=to_frame).contains(frame));
+        let mut previous_state = recording.state(voter, from_frame);
+        for (frame, state) in state_changes {
             let same_term = (previous_state.stored_term, state.stored_term) == (term, term);
             if let Some(vote) =
                 previous_state.stored_vote.filter(|_| same_term && state.stored_vote.is_none())
             {
-                let event = recording.step_event(voter, *time_point);
+                let event = recording.step_event(voter, *frame);
                 if event.is_some_and(|(pos, record)| {
                     record.what != RecordKind::ElectionTimeout
                         && self.check_vote_erased_by_pre_vote(pos, term)
@@ -609,7 +599,7 @@ impl Explainer<'_> {
                     "{voter} clears its vote for {}{trigger_text}, although it stays in term {term}",
                     candidate_name(voter, vote)
                 );
-                self.blame_step(voter, *time_point, "§5.2", text);
+                self.blame_step(voter, *frame, "§5.2", text);
                 return true;
             }
             previous_state = *state;
@@ -617,10 +607,10 @@ impl Explainer<'_> {
         false
     }
 
-    /// Returns the running nodes that consider themselves leader at `time_point`, each with its term.
-    pub(super) fn leaders_at(&self, time_point: Moment) -> Vec<(NodeId, Term)> {
+    /// Returns the running nodes that consider themselves leader at `frame`, each with its term.
+    pub(super) fn leaders_at(&self, frame: FrameIndex) -> Vec<(NodeId, Term)> {
         let nodes = nodes_in_mask((1 << self.recording.nodes()) - 1);
-        let states = nodes.map(|node| (node, self.recording.state(node, time_point)));
+        let states = nodes.map(|node| (node, self.recording.state(node, frame)));
         states
             .filter(|(_, state)| state.up && state.role == Role::Leader)
             .map(|(node, state)| (node, state.term))

@@ -2,7 +2,7 @@
 //! the lines of the explanation.
 
 use crate::recording::indexed_trace::{begins_step, sent_kind};
-use crate::recording::{Moment, Recording};
+use crate::recording::{FrameIndex, Recording};
 use crate::why::Line;
 use crate::why::facts::Sentence;
 use crate::why::facts::verify::Place;
@@ -27,19 +27,19 @@ pub(super) enum ExplainTask {
     Election(NodeId, Term),
     /// Explain the vote, or the several votes, that the node cast in the term.
     Votes(NodeId, Term),
-    /// Explain why the node considered the index committed at the given time point.
-    Commit(NodeId, Index, Moment),
-    /// Explain where the entry came from that the node held at the index at the given time point.
-    EntryOrigin(NodeId, Index, Moment),
-    /// Explain how the node lost its entry at the index after the given time point.
-    EntryLoss(NodeId, Index, Moment),
-    /// Explain why the node had applied the entry at the index by the given time point.
-    EntryApply(NodeId, Index, Moment),
-    /// Explain how the node, by the given time point, restored its state machine from the snapshot at the
+    /// Explain why the node considered the index committed at the given frame.
+    Commit(NodeId, Index, FrameIndex),
+    /// Explain where the entry came from that the node held at the index at the given frame.
+    EntryOrigin(NodeId, Index, FrameIndex),
+    /// Explain how the node lost its entry at the index after the given frame.
+    EntryLoss(NodeId, Index, FrameIndex),
+    /// Explain why the node had applied the entry at the index by the given frame.
+    EntryApply(NodeId, Index, FrameIndex),
+    /// Explain how the node, by the given frame, restored its state machine from the snapshot at the
     /// index.
-    SnapshotRestore(NodeId, Index, Moment),
-    /// Explain how the node, by the given time point, came to write the snapshot at the index.
-    SnapshotWrite(NodeId, Index, Moment),
+    SnapshotRestore(NodeId, Index, FrameIndex),
+    /// Explain how the node, by the given frame, came to write the snapshot at the index.
+    SnapshotWrite(NodeId, Index, FrameIndex),
     /// Explain the response that a client received for the command.
     ClientResponse(Command),
 }
@@ -104,12 +104,12 @@ pub(super) struct Explainer<'a> {
     pub(super) failing_nodes: u64,
     /// Whether the failure depends on how the nodes measure time, so that clock faults matter.
     pub(super) depends_on_clocks: bool,
-    /// The `(node, time point)` pairs at which a node's cluster configuration affected the failure. Each of
+    /// The `(node, frame)` pairs at which a node's cluster configuration affected the failure. Each of
     /// these configurations is later checked against the node's log.
-    pub(super) configs_to_check: Vec<(NodeId, Moment)>,
-    /// A step that counted a quorum using an outdated cluster configuration, as `(node, time point,
+    pub(super) configs_to_check: Vec<(NodeId, FrameIndex)>,
+    /// A step that counted a quorum using an outdated cluster configuration, as `(node, frame,
     /// description)`. This step is blamed only if no other step is.
-    pub(super) stale_config_step: Option<(NodeId, Moment, String)>,
+    pub(super) stale_config_step: Option<(NodeId, FrameIndex, String)>,
     /// The trace position and description of each step in which a follower acknowledged entries that
     /// differ from the leader's, where the leader counted the ack.
     pub(super) mismatched_acks: Vec<(usize, String)>,
@@ -178,23 +178,23 @@ impl<'a> Explainer<'a> {
             match task {
                 ExplainTask::Election(node, term) => self.explain_election(node, term),
                 ExplainTask::Votes(node, term) => self.explain_votes(node, term),
-                ExplainTask::Commit(node, index, until_time_point) => {
-                    self.explain_commit(node, index, until_time_point)
+                ExplainTask::Commit(node, index, until_frame) => {
+                    self.explain_commit(node, index, until_frame)
                 }
-                ExplainTask::EntryOrigin(node, index, until_time_point) => {
-                    self.explain_entry_origin(node, index, until_time_point)
+                ExplainTask::EntryOrigin(node, index, until_frame) => {
+                    self.explain_entry_origin(node, index, until_frame)
                 }
-                ExplainTask::EntryLoss(node, index, after_time_point) => {
-                    self.explain_lost_entry(node, index, after_time_point)
+                ExplainTask::EntryLoss(node, index, after_frame) => {
+                    self.explain_lost_entry(node, index, after_frame)
                 }
-                ExplainTask::EntryApply(node, index, until_time_point) => {
-                    self.explain_apply(node, index, until_time_point)
+                ExplainTask::EntryApply(node, index, until_frame) => {
+                    self.explain_apply(node, index, until_frame)
                 }
-                ExplainTask::SnapshotRestore(node, index, until_time_point) => {
-                    self.explain_snapshot_restore(node, index, until_time_point)
+                ExplainTask::SnapshotRestore(node, index, until_frame) => {
+                    self.explain_snapshot_restore(node, index, until_frame)
                 }
-                ExplainTask::SnapshotWrite(node, index, until_time_point) => {
-                    self.explain_snapshot_write(node, index, until_time_point)
+                ExplainTask::SnapshotWrite(node, index, until_frame) => {
+                    self.explain_snapshot_write(node, index, until_frame)
                 }
                 ExplainTask::ClientResponse(command) => self.explain_response(command),
             }
@@ -202,33 +202,33 @@ impl<'a> Explainer<'a> {
         self.causal_depth = 0;
     }
 
-    /// Adds an explanation line, without blame, about the step that `node` finished at `time_point`.
+    /// Adds an explanation line, without blame, about the step that `node` finished at `frame`.
     pub(super) fn add_step_line(
         &mut self,
         priority: Priority,
         node: NodeId,
-        time_point: Moment,
+        frame: FrameIndex,
         paper_section: &'static str,
         text: impl Into<LineText>,
     ) {
         self.add_or_merge_line(
             Some(priority),
-            self.step_start_location(node, time_point),
+            self.step_start_location(node, frame),
             paper_section,
             text.into(),
         );
     }
 
-    /// Adds an explanation line that blames the step that `node` finished at `time_point` for breaking a
+    /// Adds an explanation line that blames the step that `node` finished at `frame` for breaking a
     /// Raft rule.
     pub(super) fn blame_step(
         &mut self,
         node: NodeId,
-        time_point: Moment,
+        frame: FrameIndex,
         paper_section: &'static str,
         text: impl Into<LineText>,
     ) {
-        self.add_or_merge_line(None, self.step_start_location(node, time_point), paper_section, text.into());
+        self.add_or_merge_line(None, self.step_start_location(node, frame), paper_section, text.into());
     }
 
     /// Adds an explanation line, without blame, about the trace record at position `pos`.
@@ -254,14 +254,11 @@ impl<'a> Explainer<'a> {
     }
 
     /// Returns the trace position, time and step number of the event that began the step which `node`
-    /// finished at `time_point`. If the node finished no step then, returns those of `time_point` itself.
-    fn step_start_location(&self, node: NodeId, time_point: Moment) -> (usize, At) {
-        match self.recording.step_event(node, time_point) {
+    /// finished at `frame`. If the node finished no step then, returns those of `frame` itself.
+    fn step_start_location(&self, node: NodeId, frame: FrameIndex) -> (usize, At) {
+        match self.recording.step_event(node, frame) {
             Some((pos, event)) => (pos, location_of(event)),
-            None => (
-                self.recording.trace_len(time_point).saturating_sub(1),
-                self.recording.location(node, time_point),
-            ),
+            None => (self.recording.trace_len(frame).saturating_sub(1), self.recording.location(node, frame)),
         }
     }
 
@@ -330,10 +327,10 @@ impl<'a> Explainer<'a> {
         })
     }
 
-    /// Returns the time point at which `node` finished `step`, unless a crash or the end of the run interrupted it.
-    pub(super) fn finished_step_end(&self, step: u32, node: NodeId) -> Option<Moment> {
-        let time_point = self.recording.step_end(step, node);
-        (self.recording.moments()[time_point].ended == Some((step, node))).then_some(time_point)
+    /// Returns the frame at which `node` finished `step`, unless a crash or the end of the run interrupted it.
+    pub(super) fn finished_step_end(&self, step: u32, node: NodeId) -> Option<FrameIndex> {
+        let frame = self.recording.step_end(step, node);
+        (self.recording.frames()[frame].ended == Some((step, node))).then_some(frame)
     }
 
     /// Returns the trace record at position `pos`.
@@ -370,10 +367,10 @@ impl<'a> Explainer<'a> {
     }
 
     /// Returns a clause, such as ` on an election timeout`, that names the event that triggered the
-    /// step that `node` finished at `time_point`.
-    pub(super) fn describe_trigger(&self, node: NodeId, time_point: Moment) -> String {
+    /// step that `node` finished at `frame`.
+    pub(super) fn describe_trigger(&self, node: NodeId, frame: FrameIndex) -> String {
         self.recording
-            .step_event(node, time_point)
+            .step_event(node, frame)
             .map_or_else(String::new, |(_, event)| self.fields.format_trigger(event))
     }
 
@@ -390,38 +387,36 @@ impl<'a> Explainer<'a> {
         (from_pos..to_pos).zip(&records[from_pos..to_pos])
     }
 
-    /// Iterates over the other members of `leader`'s cluster configuration at `time_point`: the nodes to
+    /// Iterates over the other members of `leader`'s cluster configuration at `frame`: the nodes to
     /// which the leader must replicate.
-    pub(super) fn peers(&self, leader: NodeId, time_point: Moment) -> impl Iterator<Item = NodeId> + use<> {
-        nodes_in_mask(self.recording.state(leader, time_point).members.all_nodes() & !leader.bit())
+    pub(super) fn peers(&self, leader: NodeId, frame: FrameIndex) -> impl Iterator<Item = NodeId> + use<> {
+        nodes_in_mask(self.recording.state(leader, frame).members.all_nodes() & !leader.bit())
     }
 
     pub(super) fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
         self.recording.node_ids()
     }
 
-    /// Iterates, in order, over the recorded time points at which `node` finished a step.
-    pub(super) fn step_end_time_points(
+    /// Iterates, in order, over the recorded frames at which `node` finished a step.
+    pub(super) fn step_end_frames(
         &self,
         node: NodeId,
-    ) -> impl DoubleEndedIterator<Item = Moment> + use<'a> {
-        let time_points = self.recording.moments().iter().enumerate();
+    ) -> impl DoubleEndedIterator<Item = FrameIndex> + use<'a> {
+        let frames = self.recording.frames().iter().enumerate();
         let is_step_of_node = move |ended_step: Option<(u32, NodeId)>| {
             ended_step.is_some_and(|(_, step_node)| step_node == node)
         };
-        time_points
-            .filter(move |(_, time_point_info)| is_step_of_node(time_point_info.ended))
-            .map(|(time_point, _)| time_point)
+        frames.filter(move |(_, frame_info)| is_step_of_node(frame_info.ended)).map(|(frame, _)| frame)
     }
 
-    /// Given the trace position at which a message arrived, returns the sender and the time point at which
-    /// the sending step ended. If that step never ended, the time point is the first one after the step
+    /// Given the trace position at which a message arrived, returns the sender and the frame at which
+    /// the sending step ended. If that step never ended, the frame is the first one after the step
     /// began.
-    pub(super) fn sender_and_send_time_point(&self, arrival_pos: usize) -> Option<(NodeId, Moment)> {
+    pub(super) fn sender_and_send_frame(&self, arrival_pos: usize) -> Option<(NodeId, FrameIndex)> {
         let send_pos = self.recording.trace().send_pos(arrival_pos)?;
         let record = &self.recording.trace().records()[send_pos];
-        let time_point = self.recording.step_end(record.step, record.node);
-        Some((record.node, time_point))
+        let frame = self.recording.step_end(record.step, record.node);
+        Some((record.node, frame))
     }
 
     /// Returns the highest index acknowledged by the AppendEntries reply that arrives at trace position

@@ -29,17 +29,17 @@ impl Explainer<'_> {
         }
         let Some((pos, event)) = self.recording.trace().step_start(violation.at.step) else { return false };
         let evidence = self.recording.evidence(violation.property);
-        let time_point = self.recording.step_end(event.step, event.node);
+        let frame = self.recording.step_end(event.step, event.node);
         let uses_wrong_config = evidence
             .iter()
             .any(|evidence_item| matches!(evidence_item.says, Statement::UsesOtherMembers { .. }));
         // A configuration that a restart lost is reported only at the node's next election.
-        let members_before = self.recording.state(event.node, self.recording.moment_before(pos)).members;
+        let members_before = self.recording.state(event.node, self.recording.frame_before(pos)).members;
         let has_reverted_earlier = matches!(
             evidence,
             [Evidence { says: Statement::ReturnsToMembers { members, .. }, .. }] if *members == members_before
         );
-        if (uses_wrong_config || has_reverted_earlier) && self.check_configuration(event.node, time_point) {
+        if (uses_wrong_config || has_reverted_earlier) && self.check_configuration(event.node, frame) {
             return true;
         }
         let violation_formatters = [
@@ -94,11 +94,11 @@ impl Explainer<'_> {
             AcknowledgedMembers, ChangedMembers, CommittedMembers, DisjointQuorums, UsesOtherMembers,
         };
         let event = self.record_at(pos);
-        let (node, time_point) = (event.node, self.recording.step_end(event.step, event.node));
+        let (node, frame) = (event.node, self.recording.step_end(event.step, event.node));
         let (topic, text) = match (statement, other_evidence.says) {
             (AcknowledgedMembers { members }, CommittedMembers { .. }) => {
-                if let Some((index, _)) = self.latest_config(node, Index::MAX, time_point) {
-                    self.add_config_append_line(node, index, time_point);
+                if let Some((index, _)) = self.latest_config(node, Index::MAX, frame) {
+                    self.add_config_append_line(node, index, frame);
                 }
                 (
                     LineTopic::Other,
@@ -106,7 +106,7 @@ impl Explainer<'_> {
                 )
             }
             (ChangedMembers { index, members, .. }, DisjointQuorums { previous: previous_config, .. }) => {
-                let previous_config = self.describe_config(node, previous_config, time_point);
+                let previous_config = self.describe_config(node, previous_config, frame);
                 let text = format!(
                     "{node} appends entry {index} ({members}) directly after {previous_config}; their quorums \
                      need not overlap"
@@ -144,7 +144,7 @@ impl Explainer<'_> {
                 return Some(("thesis §3.10", LineTopic::Other, text));
             }
             (Stood { term }, PreVotesFrom { nodes: node_mask, members }) => {
-                let config_text = self.describe_config(node, members, self.recording.moment_before(pos));
+                let config_text = self.describe_config(node, members, self.recording.frame_before(pos));
                 (
                     term,
                     format!(
@@ -176,12 +176,13 @@ impl Explainer<'_> {
         let Record { node, step, .. } = *self.record_at(pos);
         match (statement, other_evidence.says) {
             (SnapshotMembers { index, members }, MembersAt { .. }) => {
-                let time_point = self.recording.step_end(step, node);
+                let frame = self.recording.step_end(step, node);
                 let config_entries =
-                    [index, Index::MAX].map(|max_index| self.latest_config(node, max_index, time_point));
-                config_entries.into_iter().flatten().for_each(|(config_index, _)| {
-                    self.add_config_append_line(node, config_index, time_point)
-                });
+                    [index, Index::MAX].map(|max_index| self.latest_config(node, max_index, frame));
+                config_entries
+                    .into_iter()
+                    .flatten()
+                    .for_each(|(config_index, _)| self.add_config_append_line(node, config_index, frame));
                 Some((
                     "§7",
                     LineTopic::Snapshot,
@@ -216,7 +217,7 @@ impl Explainer<'_> {
         use Statement::{ServedAfterTimeoutNow, ServedUnconfirmed, ServedWithoutLease};
         let node = self.record_at(pos).node;
         let describe_confirmations = |node_mask, members| {
-            let config_text = self.describe_config(node, members, self.recording.moment_before(pos));
+            let config_text = self.describe_config(node, members, self.recording.frame_before(pos));
             format!(
                 "only {} ({}; {config_text})",
                 format_node_list(node_mask),

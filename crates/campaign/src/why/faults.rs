@@ -1,6 +1,6 @@
 //! Adds the crashes, restarts, pauses, disk faults and clock faults that affected the steps of an explanation.
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::text::pluralize;
 use crate::why::explainer::{Explainer, LineTopic, RankedLine};
 use crate::why::format::{NANOS_PER_MILLI, format_entry_range, format_millis, join_list};
@@ -127,7 +127,7 @@ impl Explainer<'_> {
     /// positions. Such a fault explains the election that follows.
     fn add_leader_failure_line(&mut self, node: NodeId, from_pos: usize, to_pos: usize) {
         let is_leader =
-            |pos: &usize| self.recording.state(node, self.recording.moment_before(*pos)).role == Role::Leader;
+            |pos: &usize| self.recording.state(node, self.recording.frame_before(*pos)).role == Role::Leader;
         if let Some(crash_pos) =
             self.first_record_pos(node, RecordKind::Crashed, from_pos, to_pos).filter(is_leader)
         {
@@ -140,9 +140,9 @@ impl Explainer<'_> {
     }
 
     /// Adds an explanation line for the crash or pause, if any, that keeps `node` from replying at
-    /// `time_point`.
-    pub(super) fn add_node_outage_line(&mut self, node: NodeId, time_point: Moment) {
-        let end_pos = self.recording.trace_len(time_point);
+    /// `frame`.
+    pub(super) fn add_node_outage_line(&mut self, node: NodeId, frame: FrameIndex) {
+        let end_pos = self.recording.trace_len(frame);
         let ongoing_fault_pos = |start_kind, end_kind| {
             self.last_record_pos(node, start_kind, 0, end_pos)
                 .filter(|pos| self.first_record_pos(node, end_kind, *pos, end_pos).is_none())

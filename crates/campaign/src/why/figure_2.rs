@@ -78,8 +78,8 @@ impl Explainer<'_> {
             }
             [Evidence { at, says: Statement::AcknowledgedOtherEntry { leader, term, index } }] => {
                 self.queue_explanation(ExplainTask::Election(leader, term));
-                let time_point = self.recording.step_end(at.step, at.node);
-                self.queue_explanation(ExplainTask::EntryOrigin(at.node, index, time_point));
+                let frame = self.recording.step_end(at.step, at.node);
+                self.queue_explanation(ExplainTask::EntryOrigin(at.node, index, frame));
                 self.blame_event(at, "§5.3", |node, event| {
                     format!(
                         "{node} acknowledges index {index} to {leader}{}, although {leader}'s log does not have the entry that {node} has there",
@@ -134,8 +134,8 @@ impl Explainer<'_> {
                 });
             }
             [first, Evidence { at, says: Statement::KeptOnDisk { index, entry } }] => {
-                let time_point = self.recording.step_end(first.at.step, first.at.node);
-                self.queue_explanation(ExplainTask::EntryOrigin(first.at.node, index, time_point));
+                let frame = self.recording.step_end(first.at.step, first.at.node);
+                self.queue_explanation(ExplainTask::EntryOrigin(first.at.node, index, frame));
                 self.explain_entry_left_on_disk(at, index, entry);
             }
             _ => return false,
@@ -256,9 +256,9 @@ impl Explainer<'_> {
     /// Returns true if the leader's timers show that no heartbeat could follow `last_heartbeat` before a follower's `timeout`.
     fn lacks_heartbeat_timer(&self, last_heartbeat: At, timeout: At) -> bool {
         let [start, end] = [last_heartbeat, timeout].map(|at| self.recording.step_end(at.step, at.node));
-        let timers = |moment| self.recording.timers(last_heartbeat.node, moment);
+        let timers = |frame| self.recording.timers(last_heartbeat.node, frame);
         // Some libraries have a single timer, and send their heartbeats on an election timeout.
-        (start..=end).all(|moment| timers(moment).interval.is_none() && timers(moment).election.is_none())
+        (start..=end).all(|frame| timers(frame).interval.is_none() && timers(frame).election.is_none())
             && !self.may_await_custom_timer(start)
     }
 
@@ -266,11 +266,11 @@ impl Explainer<'_> {
         let Some(pos) = self.first_leader_message(at.node, term) else { return };
         let node = at.node;
         let message = self.record_at(pos);
-        let state = self.recording.state(node, self.recording.moment_before(pos));
+        let state = self.recording.state(node, self.recording.frame_before(pos));
         // A leader that was deposed just before is the usual sender.
         let mut earlier_states = self.recording.history(node).frames.iter().rev();
-        let led = earlier_states.find(|(moment, earlier)| {
-            *moment <= self.recording.moment_before(pos) && earlier.role == Role::Leader
+        let led = earlier_states.find(|(frame, earlier)| {
+            *frame <= self.recording.frame_before(pos) && earlier.role == Role::Leader
         });
         if let Some((_, earlier)) = led {
             self.queue_explanation(ExplainTask::Election(node, earlier.term));

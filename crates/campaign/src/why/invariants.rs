@@ -315,16 +315,16 @@ impl Explainer<'_> {
         use Statement::{ChangedMembers, HadCommittedOnly, HadNothingOfItsTerm, KnewMembers};
         use Statement::{Leads, ReturnsToMembers, Stood, UsesMembers};
         let (first, last, node) = (evidence.first()?, evidence.last()?, at.node);
-        let time_point = self.recording.step_end(at.step, node);
+        let frame = self.recording.step_end(at.step, node);
         let describe_removal = |members: Membership| {
             let node_status = if members.learners & node.bit() == 0 { "not a member" } else { "a learner" };
             format!("{node} is {node_status} in its committed configuration ({members})")
         };
         Some(match (first.says, last.says) {
             (ChangedMembers { index, members, .. }, HadCommittedOnly { index: commit_index }) => {
-                let pending_config = self.latest_config(node, index - 1, time_point);
+                let pending_config = self.latest_config(node, index - 1, frame);
                 pending_config.into_iter().for_each(|(index, _)| {
-                    self.queue_explanation(ExplainTask::EntryOrigin(node, index, time_point))
+                    self.queue_explanation(ExplainTask::EntryOrigin(node, index, frame))
                 });
                 let pending_text = pending_config
                     .map_or_else(String::new, |(index, members)| format!(", entry {index} ({members}),"));
@@ -366,8 +366,8 @@ impl Explainer<'_> {
                 (LineTopic::Other, self.explain_config_not_in_log(at, members))
             }
             (_, ReturnsToMembers { members, from: config_in_log, index }) => {
-                self.queue_explanation(ExplainTask::EntryOrigin(node, index, time_point));
-                let state = self.recording.state(node, time_point);
+                self.queue_explanation(ExplainTask::EntryOrigin(node, index, frame));
+                let state = self.recording.state(node, frame);
                 let snapshot_text = self.describe_step_snapshot(at);
                 (
                     LineTopic::Other,
@@ -402,15 +402,14 @@ impl Explainer<'_> {
     /// Describes a node that uses a cluster configuration that is not in its log. If the node deleted
     /// the configuration entry, also queues an explanation of the deletion.
     fn explain_config_not_in_log(&mut self, at: At, members: Membership) -> String {
-        let (node, previous_time_point) =
-            (at.node, self.recording.step_end(at.step, at.node).saturating_sub(1));
+        let (node, previous_frame) = (at.node, self.recording.step_end(at.step, at.node).saturating_sub(1));
         match self
-            .latest_config(node, Index::MAX, previous_time_point)
+            .latest_config(node, Index::MAX, previous_frame)
             .filter(|(_, previous_config)| *previous_config == members)
         {
             Some((index, _)) => {
-                self.queue_explanation(ExplainTask::EntryOrigin(node, index, previous_time_point));
-                self.queue_explanation(ExplainTask::EntryLoss(node, index, previous_time_point));
+                self.queue_explanation(ExplainTask::EntryOrigin(node, index, previous_frame));
+                self.queue_explanation(ExplainTask::EntryLoss(node, index, previous_frame));
                 format!("{node} keeps using {members} from the deleted entry {index}")
             }
             None => format!("{node} uses {members}, a configuration that is not in its log"),

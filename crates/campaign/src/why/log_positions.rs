@@ -23,7 +23,7 @@ impl Explainer<'_> {
         let text: Sentence = text.into();
         let request = self.record_at(request_pos);
         let is_log_empty =
-            self.recording.state(request.node, self.recording.moment_before(request_pos)).last_index == 0;
+            self.recording.state(request.node, self.recording.frame_before(request_pos)).last_index == 0;
         if self.recording.log_position(request.step).is_none() {
             let fields =
                 if is_receipt_of(request, "AppendEntries") { "prevLogTerm" } else { "last log entry" };
@@ -56,7 +56,7 @@ impl Explainer<'_> {
         let (recording, request) = (self.recording, self.record_at(request_pos));
         let (index, term) = recording.log_position(request.step).filter(|_| recording.is_of_program)?;
         let send_pos = recording.trace().send_pos(request_pos)?;
-        let has_entry = |node, pos| recording.term_at(node, index, recording.moment_after(pos)) == Some(term);
+        let has_entry = |node, pos| recording.term_at(node, index, recording.frame_after(pos)) == Some(term);
         let start_pos = self.last_record_pos(request.peer, RecordKind::Started, 0, send_pos).unwrap_or(0);
         let is_acked_unwritten = self.records(start_pos, send_pos).any(|(pos, reply)| {
             reply.node == request.peer
@@ -76,23 +76,21 @@ impl Explainer<'_> {
         let (recording, request) = (self.recording, self.record_at(request_pos));
         let ((index, term), send_pos) =
             (recording.log_position(request.step)?, recording.trace().send_pos(request_pos)?);
-        let (sender, time_point) = self.sender_and_send_time_point(request_pos)?;
+        let (sender, frame) = self.sender_and_send_frame(request_pos)?;
         // A sender that crashed in its step was last recorded before it.
-        let time_points = [recording.moment_before(send_pos), time_point];
-        let mut time_points =
-            time_points.into_iter().filter(|time_point| recording.state(sender, *time_point).up);
-        let (last_time_point, name) = (time_points.clone().next_back()?, message_name(request));
+        let frames = [recording.frame_before(send_pos), frame];
+        let mut frames = frames.into_iter().filter(|frame| recording.state(sender, *frame).up);
+        let (last_frame, name) = (frames.clone().next_back()?, message_name(request));
         if is_receipt_of(request, "AppendEntries") {
-            let real_term = if index == 0 { 0 } else { recording.term_at(sender, index, last_time_point)? };
+            let real_term = if index == 0 { 0 } else { recording.term_at(sender, index, last_frame)? };
             let text = format!(
                 "{sender} sends prevLogTerm {term} for entry {index}, which is from term {real_term} in its log"
             );
             return (term != real_term).then_some((send_pos, "§5.3", text));
         }
-        let real_end = recording.last_log_id(sender, last_time_point);
-        let is_true = time_points
-            .any(|time_point| recording.last_log_id(sender, time_point) == (index, term))
-            || index > 0 && index == real_end.0 && self.is_entry_unrecorded(sender, index, last_time_point);
+        let real_end = recording.last_log_id(sender, last_frame);
+        let is_true = frames.any(|frame| recording.last_log_id(sender, frame) == (index, term))
+            || index > 0 && index == real_end.0 && self.is_entry_unrecorded(sender, index, last_frame);
         let text = format!(
             "{sender} sends {name} with lastLogIndex {index} and lastLogTerm {term}, but its log {}",
             format_log_end(real_end)

@@ -157,9 +157,9 @@ impl HandledAppend {
         let step_end = recording.step_end(request.step, request.node);
         let changes = &recording.history(request.node).memory.changes;
         let change = changes
-            .binary_search_by_key(&step_end, |change| change.moment)
+            .binary_search_by_key(&step_end, |change| change.frame)
             .ok()
-            .filter(|_| recording.moments()[step_end].ended == Some((request.step, request.node)))
+            .filter(|_| recording.frames()[step_end].ended == Some((request.step, request.node)))
             .map(|position| &changes[position])
             .filter(|change| !change.entries.is_empty());
         let mut effects = recording.trace().step_records(request.step).map(|(_, record)| record);
@@ -202,6 +202,6 @@ fn reports_acks(recording: &Recording) -> bool {
     };
     let exposes_acked_index = acks().any(|(_, ack)| ack.event().log_index() > 0);
     let has_replicated_entries =
-        || acks().any(|(pos, ack)| recording.state(ack.node, recording.moment_after(pos)).last_index > 0);
+        || acks().any(|(pos, ack)| recording.state(ack.node, recording.frame_after(pos)).last_index > 0);
     !acks().any(omits_index) && (exposes_acked_index || !has_replicated_entries())
 }

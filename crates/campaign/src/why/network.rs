@@ -23,12 +23,12 @@ impl Explainer<'_> {
             if !begins_step(self.record_at(ranked_line.trace_pos).what) {
                 continue;
             }
-            let is_leader = |time_point| self.recording.state(node, time_point).role == Role::Leader;
+            let is_leader = |frame| self.recording.state(node, frame).role == Role::Leader;
             if ranked_line.topic == LineTopic::Election {
                 // Lost messages explain why the new leader stopped hearing from earlier leaders.
                 let is_sent_by_leader = |pos: &usize| {
                     undelivered_endpoints(self.record_at(*pos)).is_some_and(|(sender, _)| {
-                        self.recording.state(sender, self.recording.moment_after(*pos)).role == Role::Leader
+                        self.recording.state(sender, self.recording.frame_after(*pos)).role == Role::Leader
                     })
                 };
                 lost_positions.extend(
@@ -37,7 +37,7 @@ impl Explainer<'_> {
                         .filter(is_sent_by_leader),
                 );
                 leader_mask |= node.bit();
-            } else if is_leader(self.recording.moment_before(ranked_line.trace_pos)) {
+            } else if is_leader(self.recording.frame_before(ranked_line.trace_pos)) {
                 leader_mask |= node.bit();
                 if ranked_line.topic == LineTopic::Read || ranked_line.line.broken && self.depends_on_clocks {
                     // Messages lost to or from this leader explain why it was cut off from the cluster.

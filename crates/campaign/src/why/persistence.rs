@@ -1,7 +1,7 @@
 //! Explains a message that a node sent before persisting the state that the message depends on
 //! (figure 2).
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::recording::indexed_trace::sent_kind;
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{candidate_name, format_entry_range, format_optional_entry};
@@ -86,14 +86,14 @@ impl Explainer<'_> {
     /// trace position of the sending step.
     pub(super) fn describe_unpersisted_ack(&mut self, pos: usize, index: Index, receiver: NodeId) -> String {
         let (recording, event) = (self.recording, self.record_at(pos));
-        let (node, time_point) = (event.node, recording.step_end(event.step, event.node));
+        let (node, frame) = (event.node, recording.step_end(event.step, event.node));
         if event.what == RecordKind::Received(Kind::InstallSnapshot) {
             return format!("{node} acks {receiver}'s snapshot at index {index} before persisting it");
         }
         self.report_write_during_fsync(pos, index);
         let (memory_log, disk_log) = (
-            recording.history(node).memory.entries_at(time_point),
-            recording.history(node).disk.entries_at(time_point),
+            recording.history(node).memory.entries_at(frame),
+            recording.history(node).disk.entries_at(frame),
         );
         let mismatch = (1..=index)
             .zip(memory_log.iter().zip(disk_log))
@@ -104,13 +104,13 @@ impl Explainer<'_> {
                 format_optional_entry(mismatch_index, Some(*memory_entry)),
                 format_optional_entry(mismatch_index, Some(stored_entry))
             ),
-            None if recording.step_event(node, time_point).is_some()
-                && recording.state(node, time_point).last_index < index =>
+            None if recording.step_event(node, frame).is_some()
+                && recording.state(node, frame).last_index < index =>
             {
                 format!(
                     "{node} acks index {index}{}, but its log only reaches index {}",
-                    self.describe_trigger(node, time_point),
-                    recording.state(node, time_point).last_index
+                    self.describe_trigger(node, frame),
+                    recording.state(node, frame).last_index
                 )
             }
             None => format!("{node} acks entry {index} to {receiver} before persisting it"),
@@ -160,22 +160,21 @@ impl Explainer<'_> {
         let recording = self.recording;
         let step_end = recording.step_end(step, node);
         let term = recording.state(node, step_end).term;
-        let is_same_term = |time_point: &Moment| recording.state(node, *time_point).term == term;
-        let term_start_time_point = self
-            .step_end_time_points(node)
+        let is_same_term = |frame: &FrameIndex| recording.state(node, *frame).term == term;
+        let term_start_frame = self
+            .step_end_frames(node)
             .rev()
-            .skip_while(|time_point| *time_point > step_end)
+            .skip_while(|frame| *frame > step_end)
             .take_while(is_same_term)
             .last();
-        let Some(term_start_time_point) =
-            term_start_time_point.filter(|term_start_time_point| *term_start_time_point < step_end)
+        let Some(term_start_frame) = term_start_frame.filter(|term_start_frame| *term_start_frame < step_end)
         else {
             return;
         };
-        let stored_term = recording.state(node, term_start_time_point).stored_term;
+        let stored_term = recording.state(node, term_start_frame).stored_term;
         if stored_term < term {
             let text = format!("{node} moves to term {term}, with term {stored_term} still on disk");
-            self.add_step_line(Priority::UNPERSISTED_STATE, node, term_start_time_point, "figure 2", text);
+            self.add_step_line(Priority::UNPERSISTED_STATE, node, term_start_frame, "figure 2", text);
         }
     }
 
@@ -186,8 +185,8 @@ impl Explainer<'_> {
         let Some((start_pos, record)) = self.records(0, pos).rfind(|(_, record)| is_start(record)) else {
             return false;
         };
-        let time_point = self.recording.step_end(record.step, node);
-        let state = self.recording.state(node, time_point);
+        let frame = self.recording.step_end(record.step, node);
+        let state = self.recording.state(node, frame);
         let (last_index, stored_last_index) = (state.last_index, record.event().log_index());
         // A node may write a term or entries during startup, for example to bootstrap. Such state is new
         // rather than recovered, so it need not have been on disk.
@@ -208,7 +207,7 @@ impl Explainer<'_> {
             )
         } else if last_index > stored_last_index
             && !writes_log
-            && self.recording.stored_entry(node, last_index, time_point).is_none()
+            && self.recording.stored_entry(node, last_index, frame).is_none()
         {
             format!(
                 "{node} recovers a log up to index {last_index}, but only {stored_last_index} entries are intact on disk"

@@ -32,7 +32,7 @@ impl Explainer<'_> {
                 .into_iter()
                 .for_each(|send_pos| self.add_timeout_now_line(Priority::TIMEOUT_NOW, send_pos));
         } else if is_receipt_of(event, "PreVoteReply")
-            && !self.leaders_at(self.recording.moment_before(pos)).is_empty()
+            && !self.leaders_at(self.recording.frame_before(pos)).is_empty()
         {
             self.add_line(Priority::ELECTION_AFTER_PRE_VOTE, pos, "thesis §9.6", (LineTopic::Vote, text));
         }
@@ -56,8 +56,8 @@ impl Explainer<'_> {
     /// Neither step is blamed: the in-memory votedFor is not recorded, so either step may have cleared
     /// the vote.
     pub(super) fn check_vote_erased_by_pre_vote(&mut self, pos: usize, term: Term) -> bool {
-        let (event, previous_time_point) = (self.record_at(pos), self.recording.moment_before(pos));
-        let (node, state) = (event.node, self.recording.state(event.node, previous_time_point));
+        let (event, previous_frame) = (self.record_at(pos), self.recording.frame_before(pos));
+        let (node, state) = (event.node, self.recording.state(event.node, previous_frame));
         let Some(vote) = state.stored_vote.filter(|_| state.stored_term == term) else { return false };
         let write_pos = self.last_record_pos(node, RecordKind::Wrote, 0, pos);
         let since_pos = write_pos.max(self.last_record_pos(node, RecordKind::Started, 0, pos)).unwrap_or(0);
@@ -93,18 +93,17 @@ impl Explainer<'_> {
     /// Shows the first step between two trace positions that moved `node` to a later term, and so ended its pre-vote.
     fn show_term_change(&mut self, node: NodeId, pre_vote_pos: usize, end_pos: usize) {
         let recording = self.recording;
-        let start = recording.moment_before(pre_vote_pos);
+        let start = recording.frame_before(pre_vote_pos);
         let old_term = recording.state(node, start).term;
-        let change = recording.history(node).first_moment_where(start, |state| state.term > old_term);
-        if let Some(time_point) = change.filter(|time_point| *time_point <= recording.moment_before(end_pos))
-        {
+        let change = recording.history(node).first_frame_where(start, |state| state.term > old_term);
+        if let Some(frame) = change.filter(|frame| *frame <= recording.frame_before(end_pos)) {
             let text = format!(
                 "{node} enters term {}{}, which ends its pre-vote for term {}",
-                recording.state(node, time_point).term,
-                self.describe_trigger(node, time_point),
+                recording.state(node, frame).term,
+                self.describe_trigger(node, frame),
                 old_term + 1
             );
-            self.add_step_line(Priority::VIOLATION_CONTEXT, node, time_point, "", (LineTopic::Vote, text));
+            self.add_step_line(Priority::VIOLATION_CONTEXT, node, frame, "", (LineTopic::Vote, text));
         }
     }
 

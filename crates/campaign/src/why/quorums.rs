@@ -1,7 +1,7 @@
 //! Decides whether a set of nodes forms a quorum, using the quorum sizes that the system under test
 //! declares.
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::why::explainer::Explainer;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::NodeId;
@@ -30,17 +30,17 @@ impl Explainer<'_> {
     }
 
     /// Returns the cluster configuration under which `node` counted a quorum in the step that ended at
-    /// `time_point`. If the step changed the configuration, returns the old configuration if
+    /// `frame`. If the step changed the configuration, returns the old configuration if
     /// `counted_mask` is a quorum in it, and the new one otherwise.
     pub(super) fn config_for_counting_quorum(
         &self,
         quorum_kind: QuorumKind,
         node: NodeId,
-        time_point: Moment,
+        frame: FrameIndex,
         counted_mask: u64,
     ) -> Membership {
-        let [config_before, config_after] = [time_point.saturating_sub(1), time_point]
-            .map(|time_point| self.recording.state(node, time_point).members);
+        let [config_before, config_after] =
+            [frame.saturating_sub(1), frame].map(|frame| self.recording.state(node, frame).members);
         if self.is_quorum(quorum_kind, config_before, counted_mask) { config_before } else { config_after }
     }
 }

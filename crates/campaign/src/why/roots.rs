@@ -1,7 +1,7 @@
 //! Chooses where an explanation starts: at the contradictory events that the checker reported for a
 //! violation.
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::recording::indexed_trace::is_sent;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_admin_request, format_entry_with_command};
@@ -25,7 +25,7 @@ impl Explainer<'_> {
     /// Starts the explanation at the run's first violation. If there is no violation, starts at the
     /// liveness stall or the unmet expectations.
     pub(super) fn explain_primary_failure(&mut self) {
-        if self.recording.moments().is_empty() {
+        if self.recording.frames().is_empty() {
             return;
         }
         let verdict = self.verdict;
@@ -64,14 +64,14 @@ impl Explainer<'_> {
     /// invariant violations that no line mentions yet. If the explanation still has fewer than two
     /// lines, adds the messages that led to the violating step.
     pub(super) fn finish_explanation(&mut self) {
-        if self.recording.moments().is_empty() {
+        if self.recording.frames().is_empty() {
             return;
         }
         let verdict = self.verdict;
         let first_violation = verdict.violations().next();
         let end_time = first_violation.map_or(u64::MAX, |violation| violation.at.time);
         for violation in verdict
-            .early
+            .invariant_violations
             .iter()
             .map(|violation| &violation.finding)
             .filter(|violation| violation.at.time <= end_time)
@@ -103,7 +103,7 @@ impl Explainer<'_> {
                     self.add_step_line(
                         Priority::SLOW_NODE,
                         node,
-                        self.recording.moments().len() - 1,
+                        self.recording.frames().len() - 1,
                         "",
                         text,
                     );
@@ -176,7 +176,7 @@ impl Explainer<'_> {
     /// truncation or snapshot, queues that event to be explained.
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these statements are claims")]
     fn enqueue_task_for_evidence(&mut self, evidence_item: &Evidence) {
-        let (node, time_point) = (evidence_item.at.node, self.evidence_time_point(evidence_item));
+        let (node, frame) = (evidence_item.at.node, self.evidence_frame(evidence_item));
         match evidence_item.says {
             Statement::Leads { term }
             | Statement::GrantedBy { term, .. }
@@ -185,24 +185,24 @@ impl Explainer<'_> {
                 self.queue_explanation(ExplainTask::EntryLoss(
                     node,
                     first_changed_index,
-                    time_point.saturating_sub(1),
+                    frame.saturating_sub(1),
                 ));
             }
             Statement::LeaderCommitted { index, .. } | Statement::CommittedBefore { index, .. } => {
-                self.queue_explanation(ExplainTask::Commit(node, index, time_point))
+                self.queue_explanation(ExplainTask::Commit(node, index, frame))
             }
             Statement::WritesSnapshot { index } => {
-                self.queue_explanation(ExplainTask::SnapshotWrite(node, index, time_point))
+                self.queue_explanation(ExplainTask::SnapshotWrite(node, index, frame))
             }
             Statement::RestoresSnapshot { index } => {
-                self.queue_explanation(ExplainTask::SnapshotRestore(node, index, time_point))
+                self.queue_explanation(ExplainTask::SnapshotRestore(node, index, frame))
             }
             _ => {}
         }
     }
 
-    /// Returns the time point at which the step cited by this piece of the checker's evidence ended.
-    fn evidence_time_point(&self, evidence_item: &Evidence) -> Moment {
+    /// Returns the frame at which the step cited by this piece of the checker's evidence ended.
+    fn evidence_frame(&self, evidence_item: &Evidence) -> FrameIndex {
         self.recording.step_end(evidence_item.at.step, evidence_item.at.node)
     }
 
@@ -212,9 +212,9 @@ impl Explainer<'_> {
         &mut self,
         node: NodeId,
         index: Index,
-        time_point: Moment,
+        frame: FrameIndex,
     ) -> Option<(Index, Entry)> {
-        let log_entry = self.recording.entry(node, index, time_point)?;
+        let log_entry = self.recording.entry(node, index, frame)?;
         self.disputed_entry = Some((index, log_entry));
         self.disputed_entry
     }
@@ -224,29 +224,29 @@ impl Explainer<'_> {
     fn explain_leader_completeness(&mut self, evidence: &[Evidence]) {
         let mut leader = None;
         for evidence_item in evidence {
-            let (node, time_point) = (evidence_item.at.node, self.evidence_time_point(evidence_item));
+            let (node, frame) = (evidence_item.at.node, self.evidence_frame(evidence_item));
             match evidence_item.says {
                 Statement::CommittedIn { index, .. } => {
-                    self.set_investigated_entry(node, index, time_point);
-                    self.queue_explanation(ExplainTask::Commit(node, index, time_point));
+                    self.set_investigated_entry(node, index, frame);
+                    self.queue_explanation(ExplainTask::Commit(node, index, frame));
                 }
-                Statement::LeadsWithout { term, .. } => leader = Some((node, term, time_point)),
+                Statement::LeadsWithout { term, .. } => leader = Some((node, term, frame)),
                 _ => {}
             }
         }
-        if let Some((node, term, time_point)) = leader {
+        if let Some((node, term, frame)) = leader {
             self.queue_explanation(ExplainTask::Election(node, term));
-            self.enqueue_if_entry_lost(node, time_point);
+            self.enqueue_if_entry_lost(node, frame);
         }
     }
 
     /// If `node` lacks the entry that the violation is about, in memory or on disk, queues an
     /// explanation of how the node lost the entry.
-    pub(super) fn enqueue_if_entry_lost(&mut self, node: NodeId, time_point: Moment) {
+    pub(super) fn enqueue_if_entry_lost(&mut self, node: NodeId, frame: FrameIndex) {
         let Some((index, log_entry)) = self.disputed_entry else { return };
         let log_entry = Some(log_entry);
-        if self.recording.entry(node, index, time_point) != log_entry
-            || self.recording.stored_entry(node, index, time_point) != log_entry
+        if self.recording.entry(node, index, frame) != log_entry
+            || self.recording.stored_entry(node, index, frame) != log_entry
         {
             self.queue_explanation(ExplainTask::EntryLoss(node, index, 0));
         }
@@ -257,25 +257,24 @@ impl Explainer<'_> {
         evidence.iter().for_each(|evidence_item| self.enqueue_task_for_evidence(evidence_item));
         let applied_entries = evidence.iter().filter_map(|evidence_item| {
             let Statement::Applied { index, .. } = evidence_item.says else { return None };
-            Some((evidence_item.at.node, index, self.evidence_time_point(evidence_item)))
+            Some((evidence_item.at.node, index, self.evidence_frame(evidence_item)))
         });
-        let applied_entries: Vec<(NodeId, Index, Moment)> = applied_entries.collect();
+        let applied_entries: Vec<(NodeId, Index, FrameIndex)> = applied_entries.collect();
         self.explain_dedup_mismatch(evidence);
-        let applied_entry_of = |(node, index, time_point): (NodeId, Index, Moment)| {
-            self.recording.entry(node, index, time_point)
-        };
+        let applied_entry_of =
+            |(node, index, frame): (NodeId, Index, FrameIndex)| self.recording.entry(node, index, frame);
         let entries: Vec<Option<Entry>> = applied_entries.iter().copied().map(applied_entry_of).collect();
         let entries_differ = entries.first() != entries.last();
         if let ([Some(_), Some(_)], true) = (&entries[..], entries_differ) {
-            let (node, index, time_point) = applied_entries[0];
-            self.set_investigated_entry(node, index, time_point);
+            let (node, index, frame) = applied_entries[0];
+            self.set_investigated_entry(node, index, frame);
         }
-        applied_entries.iter().for_each(|(node, index, time_point)| {
-            self.queue_explanation(ExplainTask::EntryApply(*node, *index, *time_point))
+        applied_entries.iter().for_each(|(node, index, frame)| {
+            self.queue_explanation(ExplainTask::EntryApply(*node, *index, *frame))
         });
         if let ([first_apply, second_apply], true) = (&applied_entries[..], entries_differ) {
-            for (node, index, time_point) in [first_apply, second_apply] {
-                self.queue_explanation(ExplainTask::Commit(*node, *index, *time_point));
+            for (node, index, frame) in [first_apply, second_apply] {
+                self.queue_explanation(ExplainTask::Commit(*node, *index, *frame));
             }
             self.queue_explanation(ExplainTask::EntryLoss(second_apply.0, second_apply.1, 0));
         }
@@ -322,10 +321,10 @@ impl Explainer<'_> {
         for evidence_item in evidence {
             self.check_unfinished_append(evidence_item.at.step);
         }
-        let node_and_time_point =
-            |evidence_item: &Evidence| (evidence_item.at.node, self.evidence_time_point(evidence_item));
-        let (log_a, log_b) = (node_and_time_point(first_evidence), node_and_time_point(second_evidence));
-        let entry_in_log = |(node, time_point), index| self.recording.entry(node, index, time_point);
+        let node_and_frame =
+            |evidence_item: &Evidence| (evidence_item.at.node, self.evidence_frame(evidence_item));
+        let (log_a, log_b) = (node_and_frame(first_evidence), node_and_frame(second_evidence));
+        let entry_in_log = |(node, frame), index| self.recording.entry(node, index, frame);
         let entries_differ_at = |i: &Index| entry_in_log(log_a, *i) != entry_in_log(log_b, *i);
         let terms_match_at = |i: &Index| {
             entry_in_log(log_a, *i).map(|log_entry| log_entry.term)
@@ -407,12 +406,12 @@ impl Explainer<'_> {
         self.queue_explanation(ExplainTask::EntryOrigin(
             first_apply.at.node,
             first_index,
-            self.evidence_time_point(first_apply),
+            self.evidence_frame(first_apply),
         ));
         self.queue_explanation(ExplainTask::EntryOrigin(
             second_apply.at.node,
             second_index,
-            self.evidence_time_point(second_apply),
+            self.evidence_frame(second_apply),
         ));
     }
 
@@ -442,9 +441,9 @@ impl Explainer<'_> {
             self.explain_unpersisted_send(violation);
         }
         if violation.property == Property::TermsGoUp {
-            let violation_time_point = self.recording.step_end(violation.at.step, node);
-            if !self.check_term_decrease(node, 0, violation_time_point) {
-                self.check_term_overwrite(node, self.recording.trace_len(violation_time_point));
+            let violation_frame = self.recording.step_end(violation.at.step, node);
+            if !self.check_term_decrease(node, 0, violation_frame) {
+                self.check_term_overwrite(node, self.recording.trace_len(violation_frame));
             }
         }
         let end_pos = self.recording.trace_len(self.recording.step_end(violation.at.step, node));
@@ -510,7 +509,7 @@ impl Explainer<'_> {
     /// violations that no specific Raft rule explains.
     fn explain_failing_step(&mut self, violation: &Finding) {
         let node = violation.at.node;
-        let time_point = self.recording.step_end(violation.at.step, node);
+        let frame = self.recording.step_end(violation.at.step, node);
         let blamed_step = self
             .lines
             .iter()
@@ -522,13 +521,11 @@ impl Explainer<'_> {
             .iter()
             .find_map(|evidence_item| evidence_item.says.index())
             .filter(|_| blamed_step.is_none());
-        let is_in_any_log = |index: &Index| {
-            self.node_ids().any(|node| self.recording.entry(node, *index, time_point).is_some())
-        };
+        let is_in_any_log =
+            |index: &Index| self.node_ids().any(|node| self.recording.entry(node, *index, frame).is_some());
         if let Some(index) = reported_log_index.filter(is_in_any_log) {
-            let text =
-                format!("the logs or snapshots contain {}", self.describe_entries_at(index, time_point));
-            self.add_step_line(Priority::CLUSTER_STATE, node, time_point, "", text);
+            let text = format!("the logs or snapshots contain {}", self.describe_entries_at(index, frame));
+            self.add_step_line(Priority::CLUSTER_STATE, node, frame, "", text);
         }
         self.add_causal_chain_lines(blamed_step.unwrap_or(violation.at.step));
         if let Some((pos, _)) = self.recording.trace().step_records(violation.at.step).last()
@@ -543,7 +540,7 @@ impl Explainer<'_> {
             .step_start(violation.at.step)
             .filter(|(_, event)| event.what == RecordKind::Started)
             && let Some(crash_pos) = self.last_record_pos(node, RecordKind::Crashed, 0, pos)
-            && let before_crash = self.recording.moment_before(crash_pos)
+            && let before_crash = self.recording.frame_before(crash_pos)
             && let Some((index, _)) = self.latest_config(node, Index::MAX, before_crash)
         {
             self.queue_explanation(ExplainTask::EntryOrigin(node, index, before_crash));

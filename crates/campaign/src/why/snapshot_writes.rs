@@ -134,11 +134,10 @@ impl<'a> Explainer<'a> {
     fn check_stored_term(&mut self, write: &SnapshotWrite<'_>) -> bool {
         let SnapshotWrite { pos, node, index, term, .. } = *write;
         let source = match write.arrival {
-            Some((arrival_pos, _)) => self.sender_and_send_time_point(arrival_pos),
-            None => Some((node, self.recording.moment_before(pos))),
+            Some((arrival_pos, _)) => self.sender_and_send_frame(arrival_pos),
+            None => Some((node, self.recording.frame_before(pos))),
         };
-        let real_term =
-            source.and_then(|(owner, time_point)| self.recording.term_at(owner, index, time_point));
+        let real_term = source.and_then(|(owner, frame)| self.recording.term_at(owner, index, frame));
         let Some(real_term) = real_term.filter(|real_term| *real_term != term) else { return false };
         let text = say!("{} with term {term}, but entry {index} is from term {real_term}", write.describe());
         let Some((arrival_pos, message)) = write.arrival else {
@@ -181,7 +180,7 @@ impl<'a> Explainer<'a> {
     fn check_replaced_state(&mut self, write: &SnapshotWrite<'_>) -> bool {
         let SnapshotWrite { pos, node, step, index, .. } = *write;
         let Some((step_pos, _)) = self.recording.trace().step_start(step) else { return false };
-        let before = self.recording.state(node, self.recording.moment_before(step_pos));
+        let before = self.recording.state(node, self.recording.frame_before(step_pos));
         let mut step_records = self.recording.trace().step_records(step);
         let text = if before.up && index < before.covered {
             say!(
@@ -207,17 +206,17 @@ impl<'a> Explainer<'a> {
     /// Blames an install after which a node of a stalled cluster never reaches the snapshot's index.
     fn check_ineffective_install(&mut self, write: &SnapshotWrite<'_>) -> bool {
         let SnapshotWrite { pos, node, step, index, .. } = *write;
-        let (recording, last_time_point) = (self.recording, self.recording.moments().len() - 1);
+        let (recording, last_frame) = (self.recording, self.recording.frames().len() - 1);
         let Some(step_end) = self.finished_step_end(step, node) else { return false };
-        let (after, at_end) = (recording.state(node, step_end), recording.state(node, last_time_point));
-        let had_time = self.inbox_idle_time(node, step_end, last_time_point) > recording.election_timeout_max
+        let (after, at_end) = (recording.state(node, step_end), recording.state(node, last_frame));
+        let had_time = self.inbox_idle_time(node, step_end, last_frame) > recording.election_timeout_max
             && self.is_healthy_at_end(node);
         if write.arrival.is_none() || self.verdict.stalled.is_none() || !had_time || at_end.life != after.life
         {
             return false;
         }
         let is_restored =
-            self.records(recording.trace_len(recording.moment_before(pos)), usize::MAX).any(|(_, record)| {
+            self.records(recording.trace_len(recording.frame_before(pos)), usize::MAX).any(|(_, record)| {
                 (record.node, record.what) == (node, RecordKind::Restored)
                     && record.event().log_index() == index
             });
@@ -249,7 +248,7 @@ impl<'a> Explainer<'a> {
         let Some((step_pos, step_end)) = step_pos.zip(self.finished_step_end(step, node)) else {
             return Sentence::default();
         };
-        let before = self.recording.state(node, self.recording.moment_before(step_pos));
+        let before = self.recording.state(node, self.recording.frame_before(step_pos));
         let after = self.recording.state(node, step_end);
         let mut clause = if after.last_index > index && before.last_index > index {
             say!(", and keeps {}", format_entry_range(index + 1, after.last_index))

@@ -1,7 +1,7 @@
 //! Explains snapshots (§7). A snapshot may cover only entries that the snapshotting node has
 //! applied, and must replace exactly those entries in a log.
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::recording::indexed_trace::{is_sent, received_kind, sent_kind};
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::facts::say;
@@ -27,37 +27,37 @@ impl Explainer<'_> {
         node: NodeId,
         index: Index,
         entry: Entry,
-        time_point: Moment,
+        frame: FrameIndex,
         pos: usize,
     ) {
         let record = &self.recording.trace().records()[pos];
         let (leader, term) = (record.peer, Term::from(record.term));
-        let last_index = self.installed_index(record, time_point);
-        self.check_snapshot_term(node, pos, time_point);
+        let last_index = self.installed_index(record, frame);
+        self.check_snapshot_term(node, pos, frame);
         if index > last_index {
-            return self.blame_undiscarded_entries(node, index, entry, time_point, pos);
+            return self.blame_undiscarded_entries(node, index, entry, frame, pos);
         }
         let text =
             (LineTopic::Snapshot, format!("{node} installs {leader}'s snapshot at index {last_index}"));
-        self.add_step_line(Priority::SNAPSHOT_COVERING_ENTRY, node, time_point, "§7", text);
+        self.add_step_line(Priority::SNAPSHOT_COVERING_ENTRY, node, frame, "§7", text);
         self.queue_explanation(ExplainTask::Election(leader, term));
-        if let Some((_, send_time_point)) = self.sender_and_send_time_point(pos) {
-            self.queue_explanation(ExplainTask::EntryOrigin(leader, index, send_time_point));
+        if let Some((_, send_frame)) = self.sender_and_send_frame(pos) {
+            self.queue_explanation(ExplainTask::EntryOrigin(leader, index, send_frame));
         }
-        self.queue_explanation(ExplainTask::SnapshotRestore(node, last_index, time_point));
+        self.queue_explanation(ExplainTask::SnapshotRestore(node, last_index, frame));
     }
 
-    /// The last index of the snapshot that a node installed from `message`, in the step that ended at `time_point`.
-    fn installed_index(&self, message: &Record, time_point: Moment) -> Index {
+    /// The last index of the snapshot that a node installed from `message`, in the step that ended at `frame`.
+    fn installed_index(&self, message: &Record, frame: FrameIndex) -> Index {
         let sent_index = self.fields.read(message).last_index();
-        sent_index.unwrap_or_else(|| self.recording.state(message.node, time_point).covered)
+        sent_index.unwrap_or_else(|| self.recording.state(message.node, frame).covered)
     }
 
     /// Blames a node that installed a snapshot sent in an earlier term. The node must ignore such a
     /// message (§5.1).
-    fn check_snapshot_term(&mut self, node: NodeId, pos: usize, time_point: Moment) {
+    fn check_snapshot_term(&mut self, node: NodeId, pos: usize, frame: FrameIndex) {
         let record = &self.recording.trace().records()[pos];
-        let current_term = self.recording.state(node, time_point.saturating_sub(1)).term;
+        let current_term = self.recording.state(node, frame.saturating_sub(1)).term;
         if current_term > Term::from(record.term) {
             let text = (
                 LineTopic::Snapshot,
@@ -66,7 +66,7 @@ impl Explainer<'_> {
                     record.peer, record.term
                 ),
             );
-            self.blame_step(node, time_point, "§5.1", text);
+            self.blame_step(node, frame, "§5.1", text);
         }
     }
 
@@ -77,14 +77,14 @@ impl Explainer<'_> {
         node: NodeId,
         index: Index,
         entry: Entry,
-        time_point: Moment,
+        frame: FrameIndex,
         pos: usize,
     ) {
         let record = &self.recording.trace().records()[pos];
         let leader = record.peer;
-        let last_index = self.installed_index(record, time_point);
-        let entry_before = self.recording.entry(node, last_index, time_point.saturating_sub(1));
-        let entry_after = self.recording.entry(node, last_index, time_point);
+        let last_index = self.installed_index(record, frame);
+        let entry_before = self.recording.entry(node, last_index, frame.saturating_sub(1));
+        let entry_after = self.recording.entry(node, last_index, frame);
         // A program's log is known from its writes, unless it reports the one in its memory.
         let disk_clause = if self.recording.is_of_program {
             "; the disk keeps entries that memory drops, until a write removes them"
@@ -101,7 +101,7 @@ impl Explainer<'_> {
                 format_optional_entry(last_index, entry_before)
             ),
         );
-        self.blame_step(node, time_point, "§7", text);
+        self.blame_step(node, frame, "§7", text);
     }
 
     /// Explains an entry that was removed by installing another node's snapshot.
@@ -110,53 +110,46 @@ impl Explainer<'_> {
         node: NodeId,
         index: Index,
         entry: Entry,
-        time_point: Moment,
+        frame: FrameIndex,
         pos: usize,
     ) {
         let recording = self.recording;
         let record = &recording.trace().records()[pos];
         let leader = record.peer;
-        let last_index = self.installed_index(record, time_point);
-        self.check_snapshot_term(node, pos, time_point);
-        let previous_time_point = time_point.saturating_sub(1);
+        let last_index = self.installed_index(record, frame);
+        self.check_snapshot_term(node, pos, frame);
+        let previous_frame = frame.saturating_sub(1);
         let action_text = format!(
             "{node} installs {leader}'s snapshot at index {last_index} and deletes {}",
             format_entry(index, entry)
         );
-        let commit_index = recording.state(node, previous_time_point).commit_index;
-        let log_matches = recording.entry(node, last_index, previous_time_point)
-            == recording.entry(node, last_index, time_point);
+        let commit_index = recording.state(node, previous_frame).commit_index;
+        let log_matches =
+            recording.entry(node, last_index, previous_frame) == recording.entry(node, last_index, frame);
         if last_index <= commit_index {
             let text = (
                 LineTopic::Snapshot,
                 format!("{action_text}, although its commitIndex is already {commit_index}"),
             );
-            self.blame_step(node, time_point, "§7", text);
+            self.blame_step(node, frame, "§7", text);
         } else if index > last_index && log_matches {
             let text = (
                 LineTopic::Snapshot,
                 format!("{action_text}, although its log matches the snapshot's last entry"),
             );
-            self.blame_step(node, time_point, "§7", text);
+            self.blame_step(node, frame, "§7", text);
         } else {
-            self.add_step_line(
-                Priority::LOST_ENTRY,
-                node,
-                time_point,
-                "§7",
-                (LineTopic::Snapshot, action_text),
-            );
+            self.add_step_line(Priority::LOST_ENTRY, node, frame, "§7", (LineTopic::Snapshot, action_text));
         }
     }
 
     /// Explains how `node` restored its state machine from the snapshot at `index`, and where that
     /// snapshot came from.
-    pub(super) fn explain_snapshot_restore(&mut self, node: NodeId, index: Index, until_time_point: Moment) {
+    pub(super) fn explain_snapshot_restore(&mut self, node: NodeId, index: Index, until_frame: FrameIndex) {
         let is_restore = |record: &Record| {
             record.node == node && record.what == RecordKind::Restored && record.event().log_index() == index
         };
-        let end_pos =
-            self.recording.trace_len(until_time_point).max(self.min_search_end_pos(until_time_point));
+        let end_pos = self.recording.trace_len(until_frame).max(self.min_search_end_pos(until_frame));
         let Some((pos, record)) = self.records(0, end_pos).rfind(|(_, record)| is_restore(record)) else {
             return;
         };
@@ -176,9 +169,8 @@ impl Explainer<'_> {
 
     /// Explains a snapshot at `index` that `node` took or received and wrote to disk. Also checks that
     /// the snapshot contains the state as of that index.
-    pub(super) fn explain_snapshot_write(&mut self, node: NodeId, index: Index, until_time_point: Moment) {
-        let end_pos =
-            self.recording.trace_len(until_time_point).max(self.min_search_end_pos(until_time_point));
+    pub(super) fn explain_snapshot_write(&mut self, node: NodeId, index: Index, until_frame: FrameIndex) {
+        let end_pos = self.recording.trace_len(until_frame).max(self.min_search_end_pos(until_frame));
         self.explain_snapshot_origin(node, index, end_pos);
     }
 

@@ -1,7 +1,7 @@
 //! Explains why a node's term decreased (§5.1), or why a node's commitIndex decreased or moved past
 //! the end of the log (figure 2).
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::facts::Fact::{After, Before, Does};
 use crate::why::facts::{Act, State, say};
@@ -9,30 +9,30 @@ use whitewater_check::types::{NodeId, Term};
 use whitewater_sim::trace::{DiskState, RecordKind};
 
 impl Explainer<'_> {
-    /// If `node`'s term decreased between two time points, even across a restart, adds the cause to the
+    /// If `node`'s term decreased between two frames, even across a restart, adds the cause to the
     /// explanation and returns true.
     pub(super) fn check_term_decrease(
         &mut self,
         node: NodeId,
-        from_time_point: Moment,
-        to_time_point: Moment,
+        from_frame: FrameIndex,
+        to_frame: FrameIndex,
     ) -> bool {
         let states = &self.recording.history(node).frames;
         // A node whose start is blocked, as by a slow restore, has not reported a term yet.
         let recording = self.recording;
-        let running_states = states.iter().filter(|(time_point, state)| {
-            state.up && (state.term > 0 || recording.step_event(node, *time_point).is_some())
+        let running_states = states.iter().filter(|(frame, state)| {
+            state.up && (state.term > 0 || recording.step_event(node, *frame).is_some())
         });
         let consecutive_states: Vec<_> = running_states
             .clone()
             .zip(running_states.skip(1))
-            .filter(|(_, (time_point, _))| (from_time_point..=to_time_point).contains(time_point))
+            .filter(|(_, (frame, _))| (from_frame..=to_frame).contains(frame))
             .collect();
-        for ((_, state_before), (time_point, state_after)) in consecutive_states {
+        for ((_, state_before), (frame, state_after)) in consecutive_states {
             if state_after.term >= state_before.term {
                 continue;
             }
-            let event = self.recording.step_event(node, *time_point);
+            let event = self.recording.step_event(node, *frame);
             let (trigger_text, paper_section) = match event.map(|(pos, record)| (pos, record.what)) {
                 Some((pos, RecordKind::Started)) if state_after.term >= state_after.stored_term => {
                     return self.check_persisted_term_decrease(node, state_before.term, pos);
@@ -46,7 +46,7 @@ impl Explainer<'_> {
                 "{node} lowers its term from {} to {}{trigger_text}",
                 state_before.term, state_after.term
             );
-            self.blame_step(node, *time_point, paper_section, text);
+            self.blame_step(node, *frame, paper_section, text);
             return true;
         }
         false
@@ -91,14 +91,12 @@ impl Explainer<'_> {
         if record.term > 0 { Some(record.term.into()) } else { written_content() }
     }
 
-    /// Blames the step that `node` finished at `time_point` if the step lowered commitIndex or lastApplied,
+    /// Blames the step that `node` finished at `frame` if the step lowered commitIndex or lastApplied,
     /// or moved commitIndex past the end of the log.
-    pub(super) fn check_index_regression(&mut self, node: NodeId, time_point: Moment) {
-        let (state_before, state_after) = (
-            self.recording.state(node, time_point.saturating_sub(1)),
-            self.recording.state(node, time_point),
-        );
-        let trigger_text = self.describe_trigger(node, time_point);
+    pub(super) fn check_index_regression(&mut self, node: NodeId, frame: FrameIndex) {
+        let (state_before, state_after) =
+            (self.recording.state(node, frame.saturating_sub(1)), self.recording.state(node, frame));
+        let trigger_text = self.describe_trigger(node, frame);
         if state_before.life == state_after.life && state_after.commit_index < state_before.commit_index {
             let text = (
                 LineTopic::Commit,
@@ -108,11 +106,11 @@ impl Explainer<'_> {
                     After(State::CommitIndex(state_after.commit_index))
                 ),
             );
-            self.blame_step(node, time_point, "figure 2", text);
+            self.blame_step(node, frame, "figure 2", text);
             self.queue_explanation(ExplainTask::Commit(
                 node,
                 state_before.commit_index,
-                time_point.saturating_sub(1),
+                frame.saturating_sub(1),
             ));
         } else if state_before.life == state_after.life
             && state_after.last_applied < state_before.last_applied
@@ -122,13 +120,13 @@ impl Explainer<'_> {
                 Before(State::LastApplied(state_before.last_applied)),
                 After(State::LastApplied(state_after.last_applied))
             );
-            self.blame_step(node, time_point, "figure 2", text);
+            self.blame_step(node, frame, "figure 2", text);
         } else if state_after.commit_index > state_after.last_index {
             let text = format!(
                 "{node} has commitIndex {} but last log index {}{trigger_text}",
                 state_after.commit_index, state_after.last_index
             );
-            self.blame_step(node, time_point, "figure 2", text);
+            self.blame_step(node, frame, "figure 2", text);
         }
     }
 }

@@ -48,7 +48,7 @@ impl Explainer<'_> {
             self.check_transfer_election(arrival_pos, target);
             return self.check_lost_transfers(pos, usize::MAX);
         }
-        let last_index = |time_point| self.recording.state(leader, time_point).last_index;
+        let last_index = |frame| self.recording.state(leader, frame).last_index;
         if self.step_has_admin_event(pos, refusal_event) {
             self.blame_record(
                 pos,
@@ -74,7 +74,7 @@ impl Explainer<'_> {
     fn check_lost_transfer(&mut self, send_pos: usize) -> Option<()> {
         let recording = self.recording;
         let Record { node: leader, peer: target, time, .. } = *self.record_at(send_pos);
-        let term = recording.state(leader, recording.moment_before(send_pos)).term;
+        let term = recording.state(leader, recording.frame_before(send_pos)).term;
         // After an election timeout, the leader may abort the transfer.
         let soon_after = || {
             self.records(send_pos, usize::MAX)
@@ -90,17 +90,17 @@ impl Explainer<'_> {
                 )
             })
             .find_map(|(pos, record)| {
-                let [before, after] = [recording.moment_before(pos), recording.step_end(record.step, leader)]
-                    .map(|moment| recording.state(leader, moment).last_index);
+                let [before, after] = [recording.frame_before(pos), recording.step_end(record.step, leader)]
+                    .map(|frame| recording.state(leader, frame).last_index);
                 (record.what == RecordKind::Requested && after > before).then_some((pos, after))
             })?;
         let (request_pos, _) =
             soon_after().find(|(_, record)| record.node == target && is_send_of(record, "RequestVote"))?;
-        let log_end = recording.last_log_id(target, recording.moment_before(request_pos));
+        let log_end = recording.last_log_id(target, recording.frame_before(request_pos));
         let (denial_pos, denial) = soon_after().find(|(pos, record)| {
             is_send_of(record, "RequestVote reply")
                 && (record.peer, record.granted()) == (target, Some(false))
-                && recording.state(record.node, recording.moment_before(*pos)).last_index > log_end.0
+                && recording.state(record.node, recording.frame_before(*pos)).last_index > log_end.0
         })?;
         let has_won = recording
             .history(target)
@@ -129,20 +129,18 @@ impl Explainer<'_> {
     /// removed from the voters, adds an explanation line for the removal.
     pub(super) fn add_target_removal_line(&mut self, request_pos: usize) {
         let Record { node, peer, .. } = *self.record_at(request_pos);
-        let (recording, request_time_point) = (self.recording, self.recording.moment_before(request_pos));
-        let is_voter = |time_point| is_voter_in(recording.state(node, time_point).members, peer);
-        let removal_time_point = self
-            .step_end_time_points(node)
-            .find(|time_point| *time_point > request_time_point && !is_voter(*time_point));
-        if let Some(time_point) = removal_time_point.filter(|_| is_voter(request_time_point)) {
-            let config_text =
-                self.describe_config(node, recording.state(node, time_point).members, time_point);
+        let (recording, request_frame) = (self.recording, self.recording.frame_before(request_pos));
+        let is_voter = |frame| is_voter_in(recording.state(node, frame).members, peer);
+        let removal_frame =
+            self.step_end_frames(node).find(|frame| *frame > request_frame && !is_voter(*frame));
+        if let Some(frame) = removal_frame.filter(|_| is_voter(request_frame)) {
+            let config_text = self.describe_config(node, recording.state(node, frame).members, frame);
             let text =
                 format!("{node} removes transfer target {peer} from the voters: it adopts {config_text}");
             self.add_step_line(
                 Priority::STUCK_REQUEST_CAUSE,
                 node,
-                time_point,
+                frame,
                 TRANSFER_THESIS_SECTION,
                 (LineTopic::Configuration, text),
             );

@@ -37,7 +37,7 @@ pub(super) fn add_notice(lines: &mut Vec<Line>, recording: &Recording, verdict: 
         pluralize(omitted.faults as u64, "fault"),
         pluralize(omitted.elections as u64, "election"),
     );
-    let step = recording.moments().iter().find_map(|moment| moment.ended).map_or(0, |(step, _)| step);
+    let step = recording.frames().iter().find_map(|frame| frame.ended).map_or(0, |(step, _)| step);
     let at = At { time: omitted.times.start, step, node: NodeId(0) };
     // A partition that was already in effect comes first.
     let position = lines.partition_point(|line| line.at.time < at.time);

@@ -9,7 +9,7 @@ use whitewater_campaign::summary::{PerRunHistograms, ScenarioStatus, Summary};
 use whitewater_check::markers::Marker;
 use whitewater_check::property::Property;
 use whitewater_scenario::family::Family;
-use whitewater_scenario::measure::Measure;
+use whitewater_scenario::measure::{Measure, MeasureBound};
 use whitewater_scenario::plan::{Bound, Claim, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::replica::Unsupported;
@@ -77,7 +77,7 @@ fn unreached_condition_fails_campaign_only_if_it_has_multiple_seeds() {
     assert_eq!(status_for_seeds("8..9"), ScenarioStatus::Unmet);
     assert_eq!(status_for_seeds("8..8"), ScenarioStatus::Held);
     let unmet_summary = &run_campaign(&["8..9"], 1, false)[0];
-    assert_eq!(unmet_summary.never_met().collect::<Vec<_>>(), ["sometimes five"]);
+    assert_eq!(unmet_summary.never_met().map(|key| key.as_str()).collect::<Vec<_>>(), ["sometimes five"]);
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn summary_aggregates_faults_stalls_and_measurements() {
         summary.measures.histograms[&Measure::ElectionTime],
         histogram_of((1..=30).chain([1_000; 30]))
     );
-    assert_eq!(summary.measures.len(), 1);
+    assert_eq!(summary.measures.histograms.len(), 1);
     assert_eq!(
         summary.per_run,
         PerRunHistograms { steps: histogram_of([3; 30]), commits: histogram_of([2; 30]) }

@@ -185,7 +185,7 @@ proptest! {
         let (stop_states, digest) = expected_stop_states(&plan);
         let mut debugger = new_debugger(&plan);
         prop_assert_eq!(debugger.stop_table().verdict.digest, digest);
-        prop_assert_eq!(debugger.stop_table().moments.len(), stop_states.len());
+        prop_assert_eq!(debugger.stop_table().stops.len(), stop_states.len());
         execute_command(&mut debugger, "break count(leaders) > 0 and commit > 3");
         let mut stop_position = 0;
         for move_command in navigations {
@@ -216,7 +216,7 @@ proptest! {
             let response = debugger.dispatch(&Command::Act(action, None));
             prop_assert!(matches!(response, Response::Left | Response::Cannot(_)), "{:?}", response);
             edit_count += u32::from(response == Response::Left);
-            prop_assert_eq!(&debugger.stop_table().moments[..=cursor], &original_run.moments[..=cursor]);
+            prop_assert_eq!(&debugger.stop_table().stops[..=cursor], &original_run.stops[..=cursor]);
         }
         prop_assert_eq!(debugger.first_edit_step().is_some(), edit_count > 0);
         (0..edit_count).for_each(|_| assert_eq!(debugger.dispatch(&Command::Undo), Response::Undone));
@@ -348,13 +348,13 @@ fn deliver_command_delivers_message_immediately() {
     let is_due_later =
         |message: &&InFlightMessage| message.flight.due.is_some_and(|due_time| due_time > now + 1);
     let message = *in_flight_messages.iter().rfind(is_due_later).expect("one takes its time");
-    let stops_before_edit = debugger.stop_table().moments[..=debugger.cursor()].to_vec();
+    let stops_before_edit = debugger.stop_table().stops[..=debugger.cursor()].to_vec();
     assert_eq!(execute_command(&mut debugger, &format!("deliver {}", message.number)), Response::Left);
     let record_range = debugger.stop_table().records_of(debugger.cursor());
     let record = debugger.stop_table().verdict.trace[record_range][0];
     assert_eq!((record.time, record.node, record.peer), (now, message.flight.to, message.flight.from));
     assert!(matches!(record.what, RecordKind::Received(_)), "{record:?}");
-    let stops = debugger.stop_table().moments[..stops_before_edit.len()].iter();
+    let stops = debugger.stop_table().stops[..stops_before_edit.len()].iter();
     assert!(
         stops
             .zip(&stops_before_edit)

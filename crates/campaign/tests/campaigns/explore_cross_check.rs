@@ -98,7 +98,7 @@ fn run_random_schedule(
         // delivery of a message, over a crash, a timeout or a repeated action.
         let is_unlikely_to_progress = |action: &Action| {
             matches!(action, Action::Crash(_) | Action::Timeout(_))
-                || plan.timeline.iter().any(|timeline_entry| timeline_entry.act == *action)
+                || plan.timeline.iter().any(|timeline_entry| timeline_entry.action == *action)
         };
         let candidate_events =
             (0..=seed % 3).filter_map(|draw_id| events.get(random_index_below(draw_id, events.len())));

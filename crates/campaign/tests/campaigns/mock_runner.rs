@@ -6,7 +6,7 @@ use whitewater_check::markers::{Marker, Markers};
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, NodeId};
 use whitewater_scenario::family::Family;
-use whitewater_scenario::measure::{Histogram, Measure};
+use whitewater_scenario::measure::{Histogram, Measure, Measurements};
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
@@ -82,7 +82,7 @@ impl Runner for MockRunner {
             faults: 1,
             commits: 2,
             violation: is_violated.then(|| violation_of(Property::LogMatching)),
-            early: if is_violated { vec![invariant_violation] } else { Vec::new() },
+            invariant_violations: if is_violated { vec![invariant_violation] } else { Vec::new() },
             expected: vec![
                 expectation_result("sometimes five", plan.seed % 10 == 5, true),
                 expectation_result("not seven", plan.seed % 10 != 7, false),
@@ -90,7 +90,10 @@ impl Runner for MockRunner {
             not_observed: Vec::new(),
             markers: coverage_counts,
             families: fault_counts(plan.seed as u32 % 3),
-            measures: vec![(Measure::ElectionTime, histogram_of([plan.seed, 1_000]))],
+            measures: Measurements {
+                histograms: [(Measure::ElectionTime, histogram_of([plan.seed, 1_000]))].into(),
+                ..Measurements::default()
+            },
             settling: match plan.seed % 8 {
                 0 => RecoveryOutcome::Impossible,
                 4 => RecoveryOutcome::Stalled,
@@ -99,7 +102,7 @@ impl Runner for MockRunner {
             stalled: None,
             history: None,
             drawn: Vec::new(),
-            story: None,
+            action_log: None,
             details: RunDetails::default(),
             trace: if settings.keep == TraceRetention::All { vec![MOCK_TRACE_RECORD] } else { Vec::new() },
         })

@@ -82,8 +82,8 @@ fn shrinking_yields_short_run_with_no_removable_fault() {
         );
         assert!(shrink_result.plan.chaos.is_empty() && shrink_result.plan.clients.is_empty(), "{bug}");
         let is_fault = |action: &Action| action.is_fault() && !matches!(action, Action::Timeout(_));
-        let fault_positions =
-            (0..shrink_result.plan.timeline.len()).filter(|&i| is_fault(&shrink_result.plan.timeline[i].act));
+        let fault_positions = (0..shrink_result.plan.timeline.len())
+            .filter(|&i| is_fault(&shrink_result.plan.timeline[i].action));
         assert_eq!(shrink_result.needs, fault_positions.collect::<Vec<_>>(), "{bug}");
         for &timeline_position in &shrink_result.needs {
             let mut reduced_plan = shrink_result.plan.clone();

@@ -320,7 +320,7 @@ fn recorded_disk_contents_match_those_seen_during_the_run() {
         let new_runner = || (SYSTEMS[0].runner)();
         let (_, recording) =
             record(new_runner().as_mut(), plan.clone(), &Settings::default()).expect("it runs");
-        let recorded_state_count = recording.moments().len();
+        let recorded_state_count = recording.frames().len();
         let mut state_number = 0;
         let observer = move |cluster: &dyn ClusterState| {
             for node in (0..cluster.nodes()).map(NodeId) {
@@ -412,7 +412,7 @@ fn recording_agrees_with_trace() {
         .expect("it runs");
         let mut checked_records = 0;
         for (trace_position, record) in verdict.trace.iter().enumerate() {
-            let node_state = recording.state(record.node, recording.moment_after(trace_position));
+            let node_state = recording.state(record.node, recording.frame_after(trace_position));
             match record.what {
                 RecordKind::Became(role) => {
                     assert_eq!((node_state.role, node_state.term), (role, u64::from(record.term)))
@@ -422,7 +422,7 @@ fn recording_agrees_with_trace() {
                     assert!(
                         !node_state.up
                             && recording
-                                .entry(record.node, 1, recording.moment_after(trace_position))
+                                .entry(record.node, 1, recording.frame_after(trace_position))
                                 .is_none()
                     )
                 }
@@ -439,7 +439,7 @@ fn recording_agrees_with_trace() {
             checked_records += 1;
         }
         assert!(checked_records > 100, "seed {seed}: {checked_records} records checked");
-        let last_state_number = recording.moments().len() - 1;
+        let last_state_number = recording.frames().len() - 1;
         for node in (0..recording.nodes()).map(NodeId) {
             let full_log = recording.history(node).memory.entries_at(last_state_number);
             let entries =
@@ -526,7 +526,7 @@ fn campaign_explains_a_very_long_run_from_a_window() {
     let batch = Batch { scenario: &long_scenario, seeds, overrides: &overrides, runner: SYSTEMS[0].runner };
     let options = RunOptions { settings: Settings::default(), twice: false, tells_why: true, threads: 1 };
     let summaries = run(&[batch], &options, &AtomicBool::new(false), &mut |_| {});
-    let explanation_text = render_lines(&summaries[0].stories[&1]);
+    let explanation_text = render_lines(&summaries[0].explanations[&1]);
     assert!(
         explanation_text[0].contains("only the time from here to")
             && explanation_text[1].contains("is leader of term 1"),

@@ -145,7 +145,7 @@ fn stale_read_is_blamed_on_the_step_that_served_it() {
         else {
             continue;
         };
-        let explanation_text = render_lines(&blame_check.story).join("\n");
+        let explanation_text = render_lines(&blame_check.explanation).join("\n");
         assert!(blame_check.false_accusations.is_empty(), "seed {seed}:\n{explanation_text}");
         assert!(
             blame_check.names_it && explanation_text.contains(" serves read "),

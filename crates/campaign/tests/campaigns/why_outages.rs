@@ -41,8 +41,7 @@ fn outage_of(file: &Value) -> Option<(Parts, Option<Parts>)> {
     let mut runner = generator::runner_for(&plan);
     runner.keep_outlines();
     let mut verdict = runner.run(plan.clone(), &settings).ok()?;
-    let details = verdict.details.clone();
-    let outage = details.periods.longest.get(&Measure::Unavailability)?;
+    let outage = verdict.details.periods.longest.get(&Measure::Unavailability)?;
     let (_, whole) = record(runner.as_mut(), plan.clone(), &settings).ok()?;
     let explanation = explain(&whole, &verdict);
     // The Raft is correct, unless the file goes beyond its assumptions, or a habit of a product stalls it.
@@ -60,7 +59,7 @@ fn outage_of(file: &Value) -> Option<(Parts, Option<Parts>)> {
         first_step: u32::MAX,
         forgets: true,
     };
-    let window = record_window(runner.as_mut(), &plan, &settings, &mut verdict, &details, window).ok()?;
+    let window = record_window(runner.as_mut(), &plan, &settings, &mut verdict, window).ok()?;
     Some((parts, parts_of(&explain(&window, &verdict))))
 }
 

@@ -128,7 +128,7 @@ impl ClusterPart<'_> {
     /// Examines the failures that were explained.
     fn advice(&self, groups: &[FailureGroup]) -> Advice {
         let explained_groups = groups.iter().filter(|group| {
-            !group.story.lines.is_empty() && !is_storm(group) && !group.is_unmet_expectation()
+            !group.explanation.lines.is_empty() && !is_storm(group) && !group.is_unmet_expectation()
         });
         let capsules = explained_groups.filter_map(|group| group.capsule.as_ref().map(Path::new));
         advise_on_capsules(capsules, self.program, self.systems).unwrap_or_default()
@@ -146,7 +146,7 @@ impl ClusterPart<'_> {
         if !is_storm && !group.is_unmet_expectation() {
             group.facts = verdict.failure_of(group.property).map_or_else(Vec::new, violation_messages);
         }
-        group.story = explanation;
+        group.explanation = explanation;
     }
 }
 

@@ -29,7 +29,7 @@ pub(crate) fn export(
     let view = recorded_run.view();
     match args.form {
         ExportFormat::Ndjson => {
-            events::lines_with_state(view.subject, view.verdict, view.film)
+            events::lines_with_state(view.subject, view.verdict, view.recording)
                 .for_each(|line| output.write_text(&line));
         }
         ExportFormat::ChromeTrace => chrome::chunks(&view).for_each(|chunk| output.write_text(&chunk)),

@@ -48,7 +48,8 @@ pub(crate) fn why(
         false => explain_scenario_run(&selection, program, systems)?,
     };
     let mut output = Output::open(file, global_args.color)?;
-    let report = WhyReport { subject: &run.scenario_info, verdict: &run.verdict, story: &run.explanation };
+    let report =
+        WhyReport { subject: &run.scenario_info, verdict: &run.verdict, explanation: &run.explanation };
     match args.results.format {
         OutputFormat::Human => {
             output.write_styled(&exemption_text);
@@ -75,7 +76,7 @@ fn explain_capsule_run(
     let mut replay_result = replay_result.map_err(|unsupported| {
         single_run::usage_error(&capsule.loaded_scenario, &unsupported_message(unsupported, &batch, program))
     })?;
-    replay_result.story.needs = describe_required_faults(&capsule, &batch);
+    replay_result.explanation.needs = describe_required_faults(&capsule, &batch);
     let scenario_info = capsule.scenario_info(program);
     let version = env!("CARGO_PKG_VERSION");
     let report =
@@ -86,7 +87,7 @@ fn explain_capsule_run(
     };
     Ok(ExplainedRun {
         verdict: replay_result.verdict,
-        explanation: replay_result.story,
+        explanation: replay_result.explanation,
         divergence_notice,
         exit_code,
         scenario_info,

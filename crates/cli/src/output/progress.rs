@@ -398,7 +398,7 @@ mod tests {
                     unmet: Vec::new(),
                     capsule: None,
                     shrunk: None,
-                    story: Default::default(),
+                    explanation: Default::default(),
                 },
                 (seed == 2).then(|| "whitewater run a.json --seed 2".to_owned()),
             );

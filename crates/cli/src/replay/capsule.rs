@@ -93,7 +93,7 @@ pub(crate) fn explain_capsule(
     let overrides = Overrides::default();
     let batch = capsule.prepare_run(&overrides, program, systems).map_err(print_error).ok()?;
     let replay_result = replay_plan(&batch, &capsule.failure, capsule.step_digests.as_ref()).ok()?;
-    replay_result.is_identical().then_some((replay_result.verdict, replay_result.story))
+    replay_result.is_identical().then_some((replay_result.verdict, replay_result.explanation))
 }
 
 /// Finds the assumptions and declarations that these saved failures suggest.

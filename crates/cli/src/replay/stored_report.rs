@@ -44,7 +44,7 @@ fn locate_capsule(root: &Path, report_dir: &Path, name: &str) -> PathBuf {
 /// The seed that first found the failure in each explained capsule, by the capsule's path.
 pub(crate) fn capsule_seeds(groups: &[FailureGroup]) -> BTreeMap<String, u64> {
     let path_and_seed = |group: &FailureGroup| {
-        let path = group.capsule.clone().filter(|_| !group.story.lines.is_empty())?;
+        let path = group.capsule.clone().filter(|_| !group.explanation.lines.is_empty())?;
         let capsule = Scenario::parse(&path, &read_generated_file(path.as_ref()).ok()?).ok()?;
         let (Seeds::Fixed(seed) | Seeds::Free(Some(seed))) = capsule.seeds() else { return None };
         let original_run = capsule.recorded_failure()?.shrunk_from.as_ref();

@@ -112,7 +112,7 @@ fn advise_on_runs(rows: &[PreparedScenario<'_>], summaries: &[Summary], settings
         .zip(summaries)
         .filter(|(_, summary)| summary.violated > 0)
         .filter_map(|(row, summary)| Some((row.batch.as_ref().ok()?, summary)))
-        .flat_map(|(batch, summary)| summary.stories.keys().map(move |seed| (batch, *seed)));
+        .flat_map(|(batch, summary)| summary.explanations.keys().map(move |seed| (batch, *seed)));
     advise(&Vec::from_iter(runs), settings)
 }
 

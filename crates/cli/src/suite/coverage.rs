@@ -40,7 +40,7 @@ fn feature(record: &Record, is_read: impl Fn() -> bool) -> Option<&'static str> 
 }
 
 fn situations(recording: &Recording, pos: usize, record: &Record) -> impl Iterator<Item = &'static str> {
-    let (state, node) = (recording.state(record.node, recording.moment_before(pos)), record.node.bit());
+    let (state, node) = (recording.state(record.node, recording.frame_before(pos)), record.node.bit());
     let members = state.members;
     let applies = [
         state.role == Role::Leader,

@@ -50,7 +50,7 @@ impl Runner for StubRunner {
             "none" => {}
             "violates" => verdict.violation = Some(violation_of(Property::LogMatching)),
             "breaks-a-rule" => {
-                verdict.early =
+                verdict.invariant_violations =
                     vec![InvariantViolation { finding: violation_of(Property::Monotonicity), count: 1 }]
             }
             "panics" => verdict.violation = Some(violation_of(Property::Panicked)),
@@ -84,7 +84,7 @@ pub(crate) fn passing_verdict(plan: &Plan) -> Verdict {
         faults: 0,
         commits: 0,
         violation: None,
-        early: Vec::new(),
+        invariant_violations: Vec::new(),
         expected: Vec::new(),
         not_observed: Vec::new(),
         markers: Markers::default(),
@@ -98,7 +98,7 @@ pub(crate) fn passing_verdict(plan: &Plan) -> Verdict {
         history: None,
         drawn: Vec::new(),
         trace: Vec::new(),
-        story: None,
+        action_log: None,
         details: RunDetails::default(),
     }
 }

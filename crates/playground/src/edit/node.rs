@@ -41,7 +41,7 @@ impl NodeEdit {
     pub(super) fn apply(&self, debugger: &mut Debugger) -> Result<(), String> {
         // Each request gets its own client, so that it does not wait for an earlier request.
         let client_id_of = |timeline_entry: &TimelineEntry| {
-            if let Action::Ask(_, client_id, _) = timeline_entry.act { client_id } else { 0 }
+            if let Action::Ask(_, client_id, _) = timeline_entry.action { client_id } else { 0 }
         };
         let max_client_id = debugger.plan().timeline.iter().map(client_id_of).max().unwrap_or(0);
         let action = self.to_action(debugger.plan().nodes, max_client_id.saturating_add(1))?;

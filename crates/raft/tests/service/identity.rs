@@ -137,7 +137,7 @@ fn readmitted_node_does_not_vote_in_its_predecessors_configuration() {
     assert_eq!(leaders_among_readmitted_nodes(|builder| builder.pre_vote(false)), [3]);
     let with_planted_bug = |builder: Builder| {
         let mut rules = ServiceRules::CORRECT;
-        rules.may_vote_for = |_, _| true;
+        rules.node.may_vote_for = |_, _| true;
         builder.pre_vote(false).rules(rules)
     };
     assert_eq!(leaders_among_readmitted_nodes(with_planted_bug), [2, 3]);

@@ -151,7 +151,7 @@ pub(crate) fn group_json(group: &FailureGroup, capsule_path: Option<&str>) -> Fa
         facts: group.facts.clone(),
         capsule: capsule_path.map(str::to_owned),
         shrunk: group.shrunk.as_ref().map(ShrinkSummaryJson::from_summary),
-        why: explanation_lines_json(&group.story),
+        why: explanation_lines_json(&group.explanation),
     }
 }
 

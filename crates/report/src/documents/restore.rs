@@ -291,7 +291,7 @@ fn restore_scenario(
     let restore_admin_outcomes = |json: Option<AdminOutcomesJson>| {
         json.map_or_else(AdminOutcomes::default, AdminOutcomesJson::restore)
     };
-    summary.orders = AdminCounts {
+    summary.admin_counts = AdminCounts {
         transfers: restore_admin_outcomes(json.transfers),
         changes: restore_admin_outcomes(json.changes),
     };
@@ -429,7 +429,7 @@ fn restore_unmet_verdict(json: FailureJson) -> Verdict {
         families: [0; Family::COUNT],
         commits: 0,
         violation: None,
-        early: Vec::new(),
+        invariant_violations: Vec::new(),
         expected: json.expected.into_iter().map(restore_result).collect(),
         not_observed: Vec::new(),
         markers: Markers::default(),
@@ -438,7 +438,7 @@ fn restore_unmet_verdict(json: FailureJson) -> Verdict {
         stalled: None,
         history: None,
         drawn: json.drawn.into_iter().collect(),
-        story: None,
+        action_log: None,
         trace: Vec::new(),
         details: RunDetails::default(),
     }
@@ -471,7 +471,7 @@ fn restore_failure_group(
         facts: json.facts,
         capsule: json.capsule.map(|name| validate_file_name(&name).map(capsule_path_of)).transpose()?,
         shrunk: json.shrunk.map(ShrinkSummary::from),
-        story: Explanation { lines: explanation_lines, needs: None },
+        explanation: Explanation { lines: explanation_lines, needs: None },
     })
 }
 

@@ -370,8 +370,8 @@ pub(crate) fn scenario_result_json(
         nodes: (summary.totals.runs > 0).then_some(summary.nodes),
         digest: Digest(summary.digest),
         total: totals_json(&summary.totals),
-        transfers: AdminOutcomesJson::from_outcomes(&summary.orders.transfers),
-        changes: AdminOutcomesJson::from_outcomes(&summary.orders.changes),
+        transfers: AdminOutcomesJson::from_outcomes(&summary.admin_counts.transfers),
+        changes: AdminOutcomesJson::from_outcomes(&summary.admin_counts.changes),
         runs: RunCountsJson {
             held: summary.held,
             violated: summary.violated,
@@ -453,7 +453,7 @@ fn failure_json(
     verdict: &Verdict,
     trace_mode: TraceMode,
 ) -> FailureJson {
-    let invariant_violations = verdict.early.iter();
+    let invariant_violations = verdict.invariant_violations.iter();
     FailureJson {
         kind: failure_kind,
         seed: DecimalString(verdict.seed),
@@ -472,7 +472,7 @@ fn failure_json(
             .collect(),
         expected: verdict.expected.iter().map(expectation_result_json).collect(),
         drawn: verdict.drawn.iter().cloned().collect(),
-        why: summary.stories.get(&verdict.seed).map_or_else(Vec::new, explanation_lines_json),
+        why: summary.explanations.get(&verdict.seed).map_or_else(Vec::new, explanation_lines_json),
         trace: trace_lines(subject, verdict, trace_mode),
         replay: subject.reproduce_command(verdict.seed),
     }

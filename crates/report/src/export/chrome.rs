@@ -52,7 +52,7 @@ pub fn chunks(run: &RunView<'_>) -> impl Iterator<Item = String> {
 }
 
 fn trace_events(run: &RunView<'_>) -> Vec<String> {
-    let recording = run.film;
+    let recording = run.recording;
     let nodes: Vec<NodeId> = (0..recording.nodes()).map(NodeId).collect();
     let mut events: Vec<String> = nodes.iter().flat_map(|node| metadata_events(*node)).collect();
     nodes.iter().for_each(|node| add_role_events(recording, *node, &mut events));
@@ -116,21 +116,21 @@ fn metadata_events(node: NodeId) -> Vec<String> {
 /// event for each change of the node's commit index.
 fn add_role_events(recording: &Recording, node: NodeId, events: &mut Vec<String>) {
     let node_states = &recording.history(node).frames;
-    let time_of = |moment_index: usize| recording.moments()[moment_index].time;
-    let end_time = recording.moments().last().map_or(0, |last_moment| last_moment.time);
+    let time_of = |frame_index: usize| recording.frames()[frame_index].time;
+    let end_time = recording.frames().last().map_or(0, |last_frame| last_frame.time);
     let role_and_term = |state: &NodeState| (state.up, state.role, state.term);
     let mut role_start_index = 0;
     for state_index in 0..node_states.len() {
-        let (moment_index, state) = &node_states[state_index];
+        let (frame_index, state) = &node_states[state_index];
         if state_index == 0 || node_states[state_index - 1].1.commit_index != state.commit_index {
             let args = format!(r#","args":{{"index":{}}}"#, state.commit_index);
-            events.push(format_event('C', node, ROLE_TID_OFFSET, time_of(*moment_index), "commit", &args));
+            events.push(format_event('C', node, ROLE_TID_OFFSET, time_of(*frame_index), "commit", &args));
         }
         let next_state = node_states.get(state_index + 1);
         if next_state.is_none_or(|(_, next_state)| role_and_term(next_state) != role_and_term(state)) {
             let (start, end) = (
                 time_of(node_states[role_start_index].0),
-                next_state.map_or(end_time, |(moment_index, _)| time_of(*moment_index)),
+                next_state.map_or(end_time, |(frame_index, _)| time_of(*frame_index)),
             );
             let extra_fields =
                 format!(r#","dur":{},"args":{{"term":{}}}"#, format_micros(end - start), state.term);
@@ -254,7 +254,7 @@ fn add_message_flows(recording: &Recording, spans: &BTreeMap<u32, StepSpan>, eve
 
 /// Adds a Chrome trace instant event for each injected fault and each scenario action.
 fn add_instant_events(run: &RunView<'_>, events: &mut Vec<String>) {
-    let records = run.film.trace().records();
+    let records = run.recording.trace().records();
     let timeline = run.subject.timeline(run.verdict.seed);
     let mut describer = RecordDescriber::new(records, &timeline);
     for (record_index, record) in records.iter().enumerate() {

@@ -20,7 +20,7 @@ const WRAP_DIRECTIVE: &str = "%%{init: {\"sequence\": {\"wrap\": true}}}%%\n";
 #[must_use]
 pub fn diagram(run: &RunView<'_>) -> String {
     let mut text = format!("{WRAP_DIRECTIVE}sequenceDiagram\n");
-    (0..run.film.nodes()).map(NodeId).for_each(|node| text += &format!("    participant {node}\n"));
+    (0..run.recording.nodes()).map(NodeId).for_each(|node| text += &format!("    participant {node}\n"));
     diagram_rows(run).into_iter().for_each(|(_, row)| text += &format!("    {row}\n"));
     text + &format!("    %% {}\n", escape_mermaid(&run.subject.tested_system().to_string()))
 }
@@ -28,7 +28,7 @@ pub fn diagram(run: &RunView<'_>) -> String {
 /// Returns the rows for messages and notes, sorted by trace index. At the same index, a message
 /// precedes a note.
 fn diagram_rows(run: &RunView<'_>) -> Vec<((usize, bool), String)> {
-    let recording = run.film;
+    let recording = run.recording;
     let outline = DiagramContent::from_run(run);
     let message_row = |trip: &MessageTrip| {
         let record_index = if trip.fate == Delivery::Arrived { trip.end } else { trip.sent };
@@ -57,7 +57,7 @@ fn diagram_rows(run: &RunView<'_>) -> Vec<((usize, bool), String)> {
 /// Formats a message as a Mermaid arrow: solid for a request, dashed for a reply, and ending in a
 /// cross if the message was not delivered.
 fn message_arrow(run: &RunView<'_>, trip: &MessageTrip) -> String {
-    let record = &run.film.trace().records()[trip.sent];
+    let record = &run.recording.trace().records()[trip.sent];
     let kind = sent_kind(record.what).map_or(Kind::Other, |(kind, _)| kind);
     let is_reply = matches!(kind, Kind::RequestVoteReply | Kind::AppendEntriesReply);
     let arrow = match (is_reply, trip.fate == Delivery::Arrived) {
@@ -66,7 +66,7 @@ fn message_arrow(run: &RunView<'_>, trip: &MessageTrip) -> String {
         (false, false) => "-x",
         (true, false) => "--x",
     };
-    let text = describe_message(record, AppendFields::detect(run.film.trace().records()));
+    let text = describe_message(record, AppendFields::detect(run.recording.trace().records()));
     format!("{}{arrow}{}: {}", record.node, record.peer, escape_mermaid(&text))
 }
 

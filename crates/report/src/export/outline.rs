@@ -45,15 +45,15 @@ pub(super) struct DiagramNote {
 
 impl DiagramContent {
     pub(super) fn from_run(run: &RunView<'_>) -> Self {
-        if run.story.lines.is_empty() {
+        if run.explanation.lines.is_empty() {
             return Self::overview(run);
         }
         let line_to_note =
             |Line { at: location, text, section: paper_section, broken: violates_raft_rule }: &Line| {
                 DiagramNote {
                     record_index: run
-                        .film
-                        .trace_len(run.film.step_end(location.step, location.node))
+                        .recording
+                        .trace_len(run.recording.step_end(location.step, location.node))
                         .saturating_sub(1),
                     node: Some(location.node),
                     text: match (paper_section.is_empty(), violates_raft_rule) {
@@ -66,40 +66,41 @@ impl DiagramContent {
             };
         Self::new(
             run,
-            run.story.lines.iter().map(line_to_note).collect(),
-            &relevant_steps(run.film, run.verdict, run.story),
+            run.explanation.lines.iter().map(line_to_note).collect(),
+            &relevant_steps(run.recording, run.verdict, run.explanation),
         )
     }
 
     fn new(run: &RunView<'_>, notes: Vec<DiagramNote>, steps: &BTreeSet<u32>) -> Self {
         let column_start_indexes = steps
             .iter()
-            .filter_map(|step| run.film.trace().step_start(*step))
+            .filter_map(|step| run.recording.trace().step_start(*step))
             .map(|(record_index, _)| record_index);
         Self {
             notes,
-            messages: relevant_messages(run.film, steps),
+            messages: relevant_messages(run.recording, steps),
             column_start_indexes: column_start_indexes.collect(),
             overview_caption: None,
         }
     }
 
     fn overview(run: &RunView<'_>) -> Self {
-        let records = run.film.trace().records();
+        let records = run.recording.trace().records();
         let timeline = run.subject.timeline(run.verdict.seed);
-        let all_events = key_events(records, &timeline, run.film.periods());
+        let all_events = key_events(records, &timeline, run.recording.periods());
         let shown_events = &all_events[..all_events.len().min(MAX_OVERVIEW_EVENTS)];
         let mut steps =
-            relevant_steps(run.film, run.verdict, &elections_as_explanation(records, shown_events));
+            relevant_steps(run.recording, run.verdict, &elections_as_explanation(records, shown_events));
         let mut fault_indexes = Vec::new();
         for event in shown_events {
             let record = &records[event.record_index];
             match matches!(record.what, RecordKind::Became(_) | RecordKind::Committed) {
-                true => add_step_with_causes(run.film, &mut steps, record.step, MAX_CAUSE_DEPTH),
+                true => add_step_with_causes(run.recording, &mut steps, record.step, MAX_CAUSE_DEPTH),
                 false => fault_indexes.push(event.record_index),
             }
         }
-        let mut describer = KeyEventDescriber::new(records, &timeline, &run.film.periods().actions.timeline);
+        let mut describer =
+            KeyEventDescriber::new(records, &timeline, &run.recording.periods().actions.timeline);
         let event_to_note = |event: &KeyEvent| {
             let record_index = event.record_index;
             let record = &records[record_index];

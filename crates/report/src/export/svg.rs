@@ -7,7 +7,7 @@ use crate::text::format::escape_xml;
 use crate::timeline::messages::{Delivery, MessageTrip};
 use crate::timeline::slice::log_overwrites;
 use whitewater_campaign::recording::indexed_trace::{begins_step, sent_kind};
-use whitewater_campaign::recording::{Moment, Recording};
+use whitewater_campaign::recording::{FrameIndex, Recording};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::NodeId;
 
@@ -36,7 +36,7 @@ const STYLESHEET: &str = "
 pub fn picture(run: &RunView<'_>) -> String {
     let outline = DiagramContent::from_run(run);
     let layout = ColumnLayout::from_content(&outline);
-    let lanes_bottom = TOP_MARGIN + usize::from(run.film.nodes()) * LANE_HEIGHT;
+    let lanes_bottom = TOP_MARGIN + usize::from(run.recording.nodes()) * LANE_HEIGHT;
     let lines = legend_lines(&outline, layout.width);
     let height = lanes_bottom + 14 + lines.len() * LINE_HEIGHT;
     let mut svg = format!(
@@ -52,8 +52,8 @@ pub fn picture(run: &RunView<'_>) -> String {
     );
     svg += &format!("<style>{STYLESHEET}</style>\n");
     svg += &format!("<rect class=\"ground\" width=\"{}\" height=\"{height}\"/>\n", layout.width);
-    (0..run.film.nodes()).map(NodeId).for_each(|node| svg += &layout.draw_lane(run.film, node));
-    outline.messages.iter().for_each(|trip| svg += &layout.draw_arrow(run.film, trip));
+    (0..run.recording.nodes()).map(NodeId).for_each(|node| svg += &layout.draw_lane(run.recording, node));
+    outline.messages.iter().for_each(|trip| svg += &layout.draw_arrow(run.recording, trip));
     svg += &layout.draw_note_badges(run, &outline);
     for (row, (text, violates_raft_rule)) in lines.iter().enumerate() {
         let class_attribute = if *violates_raft_rule { " class=\"broken\"" } else { "" };
@@ -96,11 +96,11 @@ impl ColumnLayout {
     fn draw_lane(&self, recording: &Recording, node: NodeId) -> String {
         let y = Self::lane_y(node);
         let mut svg = format!("<text x=\"12\" y=\"{}\">{node}</text>\n", y + 4);
-        let (mut last_term_and_role, mut moment_index) = (None, 0);
+        let (mut last_term_and_role, mut frame_index) = (None, 0);
         for column in 0..=self.column_starts.len() {
             // A step that waits for fsync can end after a later step, but a lane never goes back in time.
-            moment_index = self.column_end_moment(recording, column).max(moment_index);
-            let state = recording.state(node, moment_index);
+            frame_index = self.column_end_frame(recording, column).max(frame_index);
+            let state = recording.state(node, frame_index);
             let x = LEFT_MARGIN + column * self.column_width;
             if !state.up {
                 svg += &format!(
@@ -132,20 +132,20 @@ impl ColumnLayout {
 
     /// Returns the point in the recording at which the step or fault of `column` ended. Column 0 shows
     /// the initial state, so its point is just before the first drawn step or fault.
-    fn column_end_moment(&self, recording: &Recording, column: usize) -> Moment {
+    fn column_end_frame(&self, recording: &Recording, column: usize) -> FrameIndex {
         let Some(record_index) = column.checked_sub(1).map(|column| self.column_starts[column]) else {
             return self
                 .column_starts
                 .first()
-                .map_or(recording.moments().len().saturating_sub(1), |record_index| {
-                    recording.moment_before(*record_index)
+                .map_or(recording.frames().len().saturating_sub(1), |record_index| {
+                    recording.frame_before(*record_index)
                 });
         };
         let record = &recording.trace().records()[record_index];
         if begins_step(record.what) {
             recording.step_end(record.step, record.node)
         } else {
-            recording.moment_after(record_index)
+            recording.frame_after(record_index)
         }
     }
 
@@ -188,8 +188,8 @@ impl ColumnLayout {
                 note_index + 1
             );
         }
-        for (record_index, text) in log_overwrites(run.film, run.verdict) {
-            let y = Self::lane_y(run.film.trace().records()[record_index].node) - 12;
+        for (record_index, text) in log_overwrites(run.recording, run.verdict) {
+            let y = Self::lane_y(run.recording.trace().records()[record_index].node) - 12;
             let x = self.width - 8;
             svg += &format!(
                 "<text class=\"broken\" text-anchor=\"end\" x=\"{x}\" y=\"{y}\">✂ {}</text>\n",

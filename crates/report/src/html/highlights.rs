@@ -25,13 +25,14 @@ pub(super) struct ViolationHighlights {
 impl ViolationHighlights {
     pub(super) fn from_run(run: &RunView<'_>) -> Self {
         let violation = run.verdict.violations().next();
-        let violation_events = violation.map_or(&[][..], |violation| run.film.evidence(violation.property));
+        let violation_events =
+            violation.map_or(&[][..], |violation| run.recording.evidence(violation.property));
         let involved_commands: Vec<Command> =
             violation_events.iter().filter_map(|event| referenced_command(&event.says)).collect();
         let violation_details =
             violation.iter().flat_map(|violation| &violation.facts).map(|detail| detail.text.as_str());
         let rule_violation_lines =
-            run.story.lines.iter().filter(|line| line.broken).map(|line| line.text.as_str());
+            run.explanation.lines.iter().filter(|line| line.broken).map(|line| line.text.as_str());
         let described_operations = run.verdict.history.iter().flat_map(|history| {
             let latest_operations = history
                 .retained_operations()

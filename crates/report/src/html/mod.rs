@@ -71,9 +71,9 @@ pub struct RunView<'a> {
     /// The result of the run: violations, expectation results and statistics.
     pub verdict: &'a Verdict,
     /// The run's trace records, with the state of each node over time.
-    pub film: &'a Recording,
+    pub recording: &'a Recording,
     /// The explanation of the failure. Has no lines if there is no failure to explain.
-    pub story: &'a Explanation,
+    pub explanation: &'a Explanation,
     /// The faults without which the run does not fail, as indexes into the scenario's timeline. Empty if
     /// the required faults were not determined.
     pub needs: &'a [usize],
@@ -134,7 +134,7 @@ fn plain_text_view(run: &RunView<'_>) -> String {
             .iter()
             .for_each(|detail| text += &format!("    {}, step {}\n", detail.text, detail.at.step));
     }
-    for line in &run.story.lines {
+    for line in &run.explanation.lines {
         let violation_prefix = if line.broken && !line.section.is_empty() { "breaks " } else { "" };
         text += &format!("  step {:>6}  {}  {violation_prefix}{}\n", line.at.step, line.text, line.section);
     }
@@ -143,7 +143,7 @@ fn plain_text_view(run: &RunView<'_>) -> String {
         text += &required_faults_text(&required_faults, property).to_string();
     }
     let timeline = run.subject.timeline(run.verdict.seed);
-    let records = run.film.trace().records();
+    let records = run.recording.trace().records();
     let (mut last_indexes, mut omitted_count) = (VecDeque::new(), 0_u64);
     for record_index in short_trace_indexes(records) {
         if last_indexes.len() == MAX_TRACE_LINES {

@@ -53,18 +53,15 @@ impl RecordedRun {
     #[must_use]
     pub fn view(&self) -> RunView<'_> {
         let ExplainedRun { verdict, recording, explanation, required_faults, .. } = &self.run;
-        RunView {
-            subject: &self.subject,
-            verdict,
-            film: recording,
-            story: explanation,
-            needs: required_faults,
-        }
+        RunView { subject: &self.subject, verdict, recording, explanation, needs: required_faults }
     }
 
     /// Returns a view of the run that includes the steps after the violation, if those were recorded.
     #[must_use]
     pub fn view_past_violation(&self) -> RunView<'_> {
-        RunView { film: self.run.extended_recording.as_ref().unwrap_or(&self.run.recording), ..self.view() }
+        RunView {
+            recording: self.run.extended_recording.as_ref().unwrap_or(&self.run.recording),
+            ..self.view()
+        }
     }
 }

@@ -120,7 +120,7 @@ struct ViolationDetailJson<'a> {
 
 #[derive(Serialize)]
 struct ExplanationLineJson<'a> {
-    moment: usize,
+    frame: usize,
     step: u32,
     time: u64,
     node: u8,
@@ -134,7 +134,7 @@ struct ExplanationLineJson<'a> {
 
 #[derive(Serialize)]
 struct LogLineJson<'a> {
-    moment: usize,
+    frame: usize,
     step: u32,
     node: u8,
     text: &'a str,
@@ -143,14 +143,14 @@ struct LogLineJson<'a> {
 impl<'a> LogLineJson<'a> {
     fn from_log_line(recording: &Recording, line: &'a LogLine) -> Self {
         let At { step, node, .. } = line.at;
-        Self { moment: recording.step_end(step, node), step, node: node.0, text: &line.text }
+        Self { frame: recording.step_end(step, node), step, node: node.0, text: &line.text }
     }
 }
 
 #[derive(Serialize)]
 struct RequiredFaultJson {
     text: String,
-    moment: Option<usize>,
+    frame: Option<usize>,
 }
 
 /// The number of rows that each node has in the node-state, in-memory log and durable log columns.
@@ -164,18 +164,18 @@ struct RowCounts {
 
 /// Encodes a run as a line with the JSON header, followed by binary columns, in gzip and base64.
 pub(super) fn encode_run(run: &RunView<'_>) -> String {
-    let records = run.film.trace().records();
+    let records = run.recording.trace().records();
     let mut columns = EncodedColumns::new(records.len());
     let timeline = run.subject.timeline(run.verdict.seed);
     let lookup_tables = write_records(
         &mut columns,
         records,
-        RecordDescriber::new(records, &timeline).with_log(run.film.log()),
+        RecordDescriber::new(records, &timeline).with_log(run.recording.log()),
     );
-    write_messages(&mut columns, run.film);
-    write_step_boundaries(&mut columns, run.film);
+    write_messages(&mut columns, run.recording);
+    write_step_boundaries(&mut columns, run.recording);
     let node_histories: Vec<&NodeHistory> =
-        (0..run.film.nodes()).map(|node| run.film.history(NodeId(node))).collect();
+        (0..run.recording.nodes()).map(|node| run.recording.history(NodeId(node))).collect();
     let mut configurations = ConfigurationIds::default();
     write_node_states(&mut columns, &node_histories, &mut configurations);
     let (memory_log_changes, disk_log_changes) =
@@ -187,11 +187,11 @@ pub(super) fn encode_run(run: &RunView<'_>) -> String {
         memory: node_histories.iter().map(|history| history.memory.changes.len()).collect(),
         disk: node_histories.iter().map(|history| history.disk.changes.len()).collect(),
     };
-    let key_events = match run.story.lines.is_empty() {
-        true => key_events_of_trace(records, run.film.periods()),
+    let key_events = match run.explanation.lines.is_empty() {
+        true => key_events_of_trace(records, run.recording.periods()),
         false => Vec::new(),
     };
-    let mut describer = KeyEventDescriber::new(records, &timeline, &run.film.periods().actions.timeline);
+    let mut describer = KeyEventDescriber::new(records, &timeline, &run.recording.periods().actions.timeline);
     let texts = Vec::from_iter(key_events.iter().map(|event| describer.describe(event)));
     let header = build_header(
         run,
@@ -215,7 +215,7 @@ fn build_header<'a>(
     configurations: Vec<ConfigurationJson>,
     columns: &'a [ColumnDescriptor],
 ) -> RunHeaderJson<'a> {
-    let RunView { subject, verdict, film: recording, story: explanation, .. } = *run;
+    let RunView { subject, verdict, recording, explanation, .. } = *run;
     let named = named_violation(subject, verdict);
     let other_violations = verdict.violations().filter(|violation| Some(*violation) != named);
     let unmet_expectations = verdict.unmet();
@@ -268,7 +268,7 @@ fn build_header<'a>(
         tables: lookup_tables,
         contested: ViolationHighlights::from_run(run),
         configurations,
-        plots: PlotsJson::new(run.film),
+        plots: PlotsJson::new(run.recording),
         periods: PeriodsJson::new(recording),
         replay: subject.reproduce_command(verdict.seed),
         counts: row_counts,
@@ -279,14 +279,14 @@ fn build_header<'a>(
 /// The steps that started elections while an expectation was being missed. Its explanation has only each node's last one.
 fn candidacies_behind_miss(run: &RunView<'_>) -> BTreeSet<u32> {
     const MAX_CANDIDACIES: usize = 20;
-    let ([first, .., last], None) = (&run.story.lines[..], run.verdict.failures().next()) else {
+    let ([first, .., last], None) = (&run.explanation.lines[..], run.verdict.failures().next()) else {
         return BTreeSet::new();
     };
     let is_candidacy = |record: &&Record| {
         record.what == RecordKind::Became(Role::Candidate)
             && (first.at.time..=last.at.time).contains(&record.time)
     };
-    run.film
+    run.recording
         .trace()
         .records()
         .iter()
@@ -312,14 +312,14 @@ fn violation_json(violation: &Finding) -> ViolationJson<'_> {
 
 fn explanation_line_json<'a>(recording: &Recording, line: &'a Line) -> ExplanationLineJson<'a> {
     let Line { at: At { step, node, time }, text, section: paper_section, broken: violates_raft_rule } = line;
-    let (moment_index, node) = partition_start_and_node(recording, line)
+    let (frame_index, node) = partition_start_and_node(recording, line)
         .unwrap_or_else(|| (recording.step_end(*step, *node), *node));
     // A fault between two steps has the earlier step's number but a later timestamp, so also look up
     // the point in the recording by time.
-    let moment_by_time = recording.moments().partition_point(|moment| moment.time < *time);
-    let moment_index = moment_index.max(moment_by_time.min(recording.moments().len().saturating_sub(1)));
+    let frame_by_time = recording.frames().partition_point(|frame| frame.time < *time);
+    let frame_index = frame_index.max(frame_by_time.min(recording.frames().len().saturating_sub(1)));
     ExplanationLineJson {
-        moment: moment_index,
+        frame: frame_index,
         step: *step,
         time: *time,
         node: node.0,
@@ -334,7 +334,7 @@ fn key_event_json<'a>(recording: &Recording, event: &KeyEvent, text: &'a str) ->
     let KeyEvent { record_index, .. } = event;
     let Record { step, time, .. } = recording.trace().records()[*record_index];
     ExplanationLineJson {
-        moment: recording.moment_after(*record_index),
+        frame: recording.frame_after(*record_index),
         step,
         time,
         node: event.first_node().0,
@@ -362,7 +362,7 @@ fn partition_start_and_node(recording: &Recording, line: &Line) -> Option<(usize
         .find(|(_, record)| matches!(record.what, RecordKind::Partitioned(_)))?;
     let TraceEvent::Partitioned { partition } = record.event() else { return None };
     let first_node = partition.nodes.trailing_zeros() as u8;
-    (first_node < recording.nodes()).then(|| (recording.moment_after(record_index), NodeId(first_node)))
+    (first_node < recording.nodes()).then(|| (recording.frame_after(record_index), NodeId(first_node)))
 }
 
 /// Returns true for a fault of a single node.
@@ -380,16 +380,16 @@ fn is_node_fault(kind: RecordKind) -> bool {
 /// Returns the faults without which the run does not fail, each with the point in the recording at
 /// which the fault occurred.
 fn required_faults(run: &RunView<'_>) -> Vec<RequiredFaultJson> {
-    let records = run.film.trace().records();
-    let moment_of_action = |timeline_index: usize| {
+    let records = run.recording.trace().records();
+    let frame_of_action = |timeline_index: usize| {
         let is_action =
             |record: &Record| record.event() == TraceEvent::Act { number: timeline_index as u32 + 1 };
-        records.iter().position(is_action).map(|record_index| run.film.moment_after(record_index))
+        records.iter().position(is_action).map(|record_index| run.recording.frame_after(record_index))
     };
     let descriptions = describe_faults(&run.subject.scenario.plan(run.verdict.seed), run.needs);
     let faults = descriptions.into_iter().zip(run.needs);
     faults
-        .map(|(text, &timeline_index)| RequiredFaultJson { text, moment: moment_of_action(timeline_index) })
+        .map(|(text, &timeline_index)| RequiredFaultJson { text, frame: frame_of_action(timeline_index) })
         .collect()
 }
 
@@ -407,13 +407,13 @@ fn delivery_code(delivery: Delivery) -> u64 {
 }
 
 fn write_step_boundaries(columns: &mut EncodedColumns, recording: &Recording) {
-    let moments = recording.moments();
+    let frames = recording.frames();
     let ended_step_column = |extract_value: fn((u32, NodeId)) -> u64| {
-        moments.iter().map(move |moment| moment.ended.map_or(0, extract_value))
+        frames.iter().map(move |frame| frame.ended.map_or(0, extract_value))
     };
     columns.add_deltas("moment_step", ended_step_column(|(step, _)| u64::from(step)));
     columns.add_plain("moment_node", ended_step_column(|(_, node)| u64::from(node.0)));
-    columns.add_deltas("moment_noted", moments.iter().map(|moment| moment.noted as u64));
+    columns.add_deltas("moment_noted", frames.iter().map(|frame| frame.noted as u64));
 }
 
 fn write_node_states(
@@ -424,7 +424,7 @@ fn write_node_states(
     let node_states = || node_histories.iter().flat_map(|history| history.frames.iter());
     let column_values =
         |extract_value: fn(&NodeState) -> u64| node_states().map(move |(_, state)| extract_value(state));
-    columns.add_deltas("frame_moment", node_states().map(|(moment_index, _)| *moment_index as u64));
+    columns.add_deltas("frame_moment", node_states().map(|(frame_index, _)| *frame_index as u64));
     columns.add_plain("frame_up", column_values(|state| u64::from(state.up)));
     columns.add_plain("frame_role", column_values(|state| state.role as u64));
     columns.add_deltas("frame_term", column_values(|state| state.term));
@@ -449,7 +449,7 @@ fn write_node_states(
 
 /// The names of the columns that store the changes to a Raft log, either in memory or on disk.
 struct LogColumnNames {
-    moment_index: &'static str,
+    frame_index: &'static str,
     first_index: &'static str,
     entry_count: &'static str,
     term: &'static str,
@@ -462,7 +462,7 @@ struct LogColumnNames {
 
 impl LogColumnNames {
     const IN_MEMORY_LOG: Self = Self {
-        moment_index: "memory_moment",
+        frame_index: "memory_moment",
         first_index: "memory_from",
         entry_count: "memory_length",
         term: "memory_term",
@@ -471,7 +471,7 @@ impl LogColumnNames {
         configuration: "memory_configuration",
     };
     const DURABLE_LOG: Self = Self {
-        moment_index: "disk_moment",
+        frame_index: "disk_moment",
         first_index: "disk_from",
         entry_count: "disk_length",
         term: "disk_term",
@@ -495,7 +495,7 @@ fn write_log_changes(
         |entry: &Entry| client_command(entry).map_or(0, |command| u64::from(command.client()) + 1);
     let serial_of = |entry: &Entry| client_command(entry).map_or(0, |command| command.serial());
     columns
-        .add_deltas(column_names.moment_index, log_changes.iter().map(|log_change| log_change.moment as u64));
+        .add_deltas(column_names.frame_index, log_changes.iter().map(|log_change| log_change.frame as u64));
     columns.add_deltas(column_names.first_index, log_changes.iter().map(|log_change| log_change.from));
     columns.add_plain(
         column_names.entry_count,

@@ -199,8 +199,8 @@ pub(super) fn random_fault_events<'a>(
             .iter()
             .take_while(|record| record.time == fault.start)
             .filter_map(|record| entry_of(record, &plan.timeline));
-        plan.chaos.iter().flat_map(|rule| &rule.pick).any(|choice| has_family(&choice.act))
-            && !scripted_entries.any(|entry| has_family(&entry.act))
+        plan.chaos.iter().flat_map(|rule| &rule.pick).any(|choice| has_family(&choice.action))
+            && !scripted_entries.any(|entry| has_family(&entry.action))
     };
     let leaves_no_record = |fault: &&FaultPeriod| {
         matches!(
@@ -264,7 +264,7 @@ fn fault_events(
                 let report = reports.get(record.a as usize - 1);
                 let mut text = sides_of_partition(&records[..position], entry)
                     .unwrap_or_else(|| describe_effect(records, position, timeline, report));
-                text.extend(entry.lasts.map(|duration| format!(" for {}", format_time(duration))));
+                text.extend(entry.duration.map(|duration| format!(" for {}", format_time(duration))));
                 text.extend(entry.standing.then_some(", for good"));
                 let suffix = report.map_or(String::new(), |report| outcome_suffix(report, record.time));
                 // An entry without an action is listed if it names a node or has waited for a message.
@@ -272,8 +272,8 @@ fn fault_events(
                     text = entry.note.as_deref().map_or(format!("action {}", record.a), printable);
                 }
                 text += &suffix;
-                let steers_messages = matches!(&entry.act, Action::Timeout(_) | Action::Release)
-                    || entry.act.message_selector().is_some();
+                let steers_messages = matches!(&entry.action, Action::Timeout(_) | Action::Release)
+                    || entry.action.message_selector().is_some();
                 (if steers_messages { Rank::Consequence } else { Rank::Plot }, text)
             }
             (None, RecordKind::Crashed) if record.b == 0 => {
@@ -306,7 +306,7 @@ fn sides_of_partition(earlier_records: &[Record], entry: &TimelineEntry) -> Opti
     let is_whole = is_split(last) && !(is_split(before) && before.time == last.time);
     let TraceEvent::Partitioned { partition } = last.event() else { return None };
     let sides = Vec::from_iter(partition.groups().into_iter().map(node_ranges));
-    (is_whole && entry.act.fault_kind() == Some(Family::Partition))
+    (is_whole && entry.action.fault_kind() == Some(Family::Partition))
         .then(|| format!("partition into {}", sides.join(" | ")))
 }
 
@@ -364,7 +364,7 @@ fn node_events(records: &[Record], timeline: &[TimelineEntry]) -> BTreeMap<usize
                 (start_steps[slot], first_candidacies[slot]) = (record.step, None);
                 let mut same_time = records[position..].iter().take_while(|later| later.time == record.time);
                 let is_scripted = same_time.any(|later| {
-                    entry_of(later, timeline).is_some_and(|entry| matches!(&entry.act, Action::Restart(_)))
+                    entry_of(later, timeline).is_some_and(|entry| matches!(&entry.action, Action::Restart(_)))
                 });
                 if record.time == 0 && record.a > 0 {
                     add(Rank::Detail, Act::StartWith { entries: record.a });

@@ -32,7 +32,7 @@ impl AdminOutcomesJson {
 #[must_use]
 pub fn admin_request_totals(summaries: &[Summary]) -> StyledText {
     let mut totals = AdminCounts::default();
-    summaries.iter().for_each(|summary| totals.merge(&summary.orders));
+    summaries.iter().for_each(|summary| totals.merge(&summary.admin_counts));
     let mut text = outcomes_line("Leadership transfers: ", &totals.transfers);
     text.append(outcomes_line("Membership changes: ", &totals.changes));
     text
@@ -64,7 +64,8 @@ mod tests {
 
     #[test]
     fn transfer_and_membership_change_counts_are_summed_over_scenarios() {
-        let summary_with = |requests| Summary { orders: requests, ..Summary::new(SeedRange::single(1)) };
+        let summary_with =
+            |requests| Summary { admin_counts: requests, ..Summary::new(SeedRange::single(1)) };
         assert_eq!(admin_request_totals(&[summary_with(AdminCounts::default())]).to_string(), "");
         let outcomes = AdminOutcomes { asked: 1_000, done: 7, gave_up: 2, refused: 1 };
         let transfers = AdminCounts { transfers: outcomes, ..AdminCounts::default() };

@@ -39,7 +39,7 @@ pub struct ExplainedRun<'a> {
     /// The result of the run, including any violations.
     pub verdict: &'a Verdict,
     /// The explanation: the sequence of events that led to the failure.
-    pub story: &'a Explanation,
+    pub explanation: &'a Explanation,
 }
 
 #[derive(Serialize)]
@@ -76,11 +76,11 @@ impl ExplainedRun<'_> {
     #[must_use]
     pub fn render(&self) -> StyledText {
         let mut output = system_line(self.subject);
-        let seed_caption = scenario_seed_caption(&self.subject.scenario, self.verdict.seed, self.story);
+        let seed_caption = scenario_seed_caption(&self.subject.scenario, self.verdict.seed, self.explanation);
         output.append(explanation_with_caption(
             self.verdict,
             named_violation(self.subject, self.verdict),
-            self.story,
+            self.explanation,
             seed_caption,
         ));
         let notes = match self.verdict.outcome() {
@@ -136,8 +136,8 @@ impl ExplainedRun<'_> {
             digest: Digest(self.verdict.digest),
             property: violation.map(|violation| violation.property.name()),
             facts: violation_details.collect(),
-            why: explanation_lines_json(self.story),
-            needs: self.story.needs.clone(),
+            why: explanation_lines_json(self.explanation),
+            needs: self.explanation.needs.clone(),
             notes: unchecked_in_run(self.subject, self.verdict),
             replay: self.subject.reproduce_command(self.verdict.seed),
             exit: exit_code,

@@ -102,7 +102,7 @@ impl ScenarioFailures<'_> {
         log_source: LogSource<'_>,
     ) -> Option<(Severity, StyledText)> {
         let (first_violation, empty_explanation) = (verdict.violations().next()?, Explanation::default());
-        let explanation = self.summary.stories.get(&verdict.seed).unwrap_or(&empty_explanation);
+        let explanation = self.summary.explanations.get(&verdict.seed).unwrap_or(&empty_explanation);
         let runs = self.summary.found.get(&first_violation.property).map_or(1, |count| count.runs);
         let named = named_violation(self.subject, verdict)?;
         let mut output = violation_fail_lines(named, first_violation, &self.run_count_suffix(runs));
@@ -172,8 +172,10 @@ impl ScenarioFailures<'_> {
         }
         let shown =
             [first_property, named_violation(self.subject, verdict).map(|violation| violation.property)];
-        for InvariantViolation { finding: violation, count } in
-            verdict.early.iter().filter(|invariant| !shown.contains(&Some(invariant.finding.property)))
+        for InvariantViolation { finding: violation, count } in verdict
+            .invariant_violations
+            .iter()
+            .filter(|invariant| !shown.contains(&Some(invariant.finding.property)))
         {
             let step = format_number(violation.at.step);
             let title =
@@ -197,7 +199,7 @@ impl ScenarioFailures<'_> {
         log_source: LogSource<'_>,
     ) -> (Severity, StyledText) {
         let empty_explanation = Explanation::default();
-        let explanation = self.summary.stories.get(&verdict.seed).unwrap_or(&empty_explanation);
+        let explanation = self.summary.explanations.get(&verdict.seed).unwrap_or(&empty_explanation);
         let stall = verdict.unexpected_stall();
         let severity = if stall.is_some() { Severity::Liveness } else { Severity::Expectation };
         let title = unmet_run_heading(verdict);

@@ -123,7 +123,7 @@ pub(crate) fn failure_sections(
     candidates.sort_by_key(|representative| {
         (
             Reverse(representative.severity()),
-            representative.group.story.lines.is_empty(),
+            representative.group.explanation.lines.is_empty(),
             representative.step_count(),
         )
     });
@@ -278,9 +278,8 @@ impl RepresentativeGroup<'_> {
     }
 
     fn text_with_explanation(&self, retried_failures: &[RetriedFailure], verbose: bool) -> StyledText {
-        let FailureGroup {
-            property, trail: causal_trail, shrunk: shrink_summary, story: explanation, ..
-        } = self.group;
+        let FailureGroup { property, trail: causal_trail, shrunk: shrink_summary, explanation, .. } =
+            self.group;
         let is_violation = !self.group.is_unmet_expectation();
         let title = if is_violation {
             heading_for_details(*property, &self.group.facts).unwrap_or_else(|| property_heading(*property))
@@ -322,7 +321,7 @@ pub(crate) fn explanation_caption(
     capsule_seed: Option<u64>,
     retried_failures: &[RetriedFailure],
 ) -> StyledText {
-    let FailureGroup { seed, capsule: capsule_path, shrunk: shrink_summary, story: explanation, .. } = group;
+    let FailureGroup { seed, capsule: capsule_path, shrunk: shrink_summary, explanation, .. } = group;
     // The explanation may describe a different run: if an earlier campaign saved a shorter run with
     // the same failure, that capsule was kept instead of this group's run.
     let saved_by_earlier_campaign = retried_failures

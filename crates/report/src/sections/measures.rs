@@ -254,9 +254,9 @@ pub(crate) fn measure_warnings(
     let start_up = measurements.details.as_ref().map_or(0, |details| details.longest_start_up);
     // A fault that lasts for the whole run is a property of the cluster, and is measured after the start-up too.
     let is_during_start_up = |entry: &TimelineEntry| {
-        entry.act.is_fault()
-            && !matches!(entry.act, Action::Timeout(_))
-            && matches!(entry.due, Trigger::At(time) if time < start_up && (time > 0 || entry.lasts.is_some()))
+        entry.action.is_fault()
+            && !matches!(entry.action, Action::Timeout(_))
+            && matches!(entry.trigger, Trigger::At(time) if time < start_up && (time > 0 || entry.duration.is_some()))
     };
     let mut links = plan.network.links.iter().map(|(_, _, link)| link).chain([&plan.network.all]);
     let has_tcp = ["tcp_streams", "tcp_pool"].iter().any(|name| plan.system.options.get(*name) == Some(&1));

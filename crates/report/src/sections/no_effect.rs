@@ -58,7 +58,7 @@ pub(crate) fn no_effect_warnings(subject: &Subject, effects: &ActionEffects) -> 
 }
 
 fn stale_marker_warning(subject: &Subject, plan: &Plan, index: usize) -> Option<String> {
-    let condition = plan.timeline.get(index)?.due.condition()?;
+    let condition = plan.timeline.get(index)?.trigger.condition()?;
     Some(format!(
         "{} of {} did not wait for `{condition}`: a marker stays true, and its event came before the previous entry. \
          To wait for a new one, write a state such as `leader elected`, or a message as in {MESSAGE_TRIGGER}",

@@ -34,7 +34,7 @@ pub fn describe_faults(plan: &Plan, timeline_indexes: &[usize]) -> Vec<String> {
 
 /// Describes a fault and when it happens.
 fn describe_fault(timeline_entry: &TimelineEntry) -> String {
-    match &timeline_entry.due {
+    match &timeline_entry.trigger {
         Trigger::At(time) => format!("{} at {}", timeline_entry.describe(0), format_duration(*time)),
         Trigger::When(awaited, _) | Trigger::Whenever(awaited, _) => {
             format!("{} when {awaited}", timeline_entry.describe(0))

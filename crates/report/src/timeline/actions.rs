@@ -16,7 +16,7 @@ use whitewater_sim::{ActionReport, ActionWait, DiskReplacementWait, InboxObstacl
 /// author's note. `target_mask` is the bitmask of the nodes that the action affected, or 0 if unknown.
 pub(crate) fn describe_action(action_number: u32, timeline: &[TimelineEntry], target_mask: u64) -> String {
     let timeline_entry = (action_number as usize).checked_sub(1).and_then(|index| timeline.get(index));
-    let Some(entry @ TimelineEntry { act: action, lasts: duration, note, .. }) = timeline_entry else {
+    let Some(entry @ TimelineEntry { action, duration, note, .. }) = timeline_entry else {
         return format!("action {action_number}");
     };
     let mut text = format!("action {action_number}");
@@ -40,10 +40,10 @@ pub(crate) fn describe_effect(
     report: Option<&ActionReport>,
 ) -> String {
     let Some(entry) = entry_of(&records[record_index], timeline) else { return String::new() };
-    let action = &entry.act;
+    let action = &entry.action;
     // A fault leaves no record on a node that has its condition already.
     // The trace of a replacement begins on the leader, not on its target.
-    let is_replacement = matches!(&entry.act, Action::Administer(_, AdminRequest::ReplaceDisk));
+    let is_replacement = matches!(&entry.action, Action::Administer(_, AdminRequest::ReplaceDisk));
     let nodes =
         report.map(|report| report.nodes).filter(|nodes| *nodes != 0 && (action.can_end() || is_replacement));
     let nodes = nodes.unwrap_or_else(|| target_node_mask(records, record_index, timeline));
@@ -130,7 +130,7 @@ pub(crate) fn target_node_mask(records: &[Record], record_index: usize, timeline
 
 /// Returns the timeline action that a trace record refers to.
 fn timeline_action<'a>(record: &Record, timeline: &'a [TimelineEntry]) -> Option<&'a Action> {
-    entry_of(record, timeline).map(|entry| &entry.act)
+    entry_of(record, timeline).map(|entry| &entry.action)
 }
 
 /// Returns true if the trace record at `record_index` is an effect, such as a partition, of the
@@ -247,7 +247,7 @@ mod tests {
             ),
             (
                 TimelineEntry {
-                    lasts: Some(2_000_000_000),
+                    duration: Some(2_000_000_000),
                     ..timeline_entry(Action::Pause(Target::Nodes(0b10)), None)
                 },
                 0,

@@ -187,7 +187,11 @@ impl<'a> VerdictJson<'a> {
                 Outcome::Violated => "violated",
             },
             violation: verdict.violation.as_ref().map(|violation| violation.property.name()),
-            early: verdict.early.iter().map(|invariant| invariant.finding.property.name()).collect(),
+            early: verdict
+                .invariant_violations
+                .iter()
+                .map(|invariant| invariant.finding.property.name())
+                .collect(),
             steps: verdict.steps,
             events: verdict.events,
             time_ns: verdict.time,

@@ -198,7 +198,7 @@ fn describe_scripted_event(
     let Some(entry) = entry_of(&records[index], timeline) else { return String::new() };
     let report = reports.get(records[index].a as usize - 1);
     let mut text = describe_effect(records, index, timeline, report);
-    text.extend(entry.lasts.map(|duration| format!(" for {}", format_duration(duration))));
+    text.extend(entry.duration.map(|duration| format!(" for {}", format_duration(duration))));
     text.extend(report.map(|report| outcome_suffix(report, records[index].time)));
     let separator = if text.is_empty() { "" } else { ". " };
     text.extend(entry.note.as_ref().map(|note| format!("{separator}{}", printable(note))));

@@ -6,7 +6,7 @@ use crate::timeline::append_fields::AppendFields;
 use crate::timeline::trace::is_cluster_wide;
 use serde::Serialize;
 use std::collections::BTreeMap;
-use whitewater_campaign::recording::{Moment, Recording};
+use whitewater_campaign::recording::{FrameIndex, Recording};
 use whitewater_campaign::role_name;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Kind;
@@ -115,8 +115,8 @@ impl<'a> StateFieldLookup<'a> {
             Self { recording, state_after_step: BTreeMap::new(), truncated_entries: BTreeMap::new() };
         let mut reconstructed_nodes = vec![ReconstructedNode::default(); usize::from(recording.nodes())];
         let mut record_count = 0;
-        for (time_point, time_point_info) in recording.moments().iter().enumerate() {
-            for index in record_count..time_point_info.noted {
+        for (frame, frame_info) in recording.frames().iter().enumerate() {
+            for index in record_count..frame_info.noted {
                 if let Some(RecordContent { hard_state: Some(hard_state), .. }) = recording.content(index) {
                     reconstructed_nodes[state_index.record_at(index).node.slot()].hard_state = *hard_state;
                 }
@@ -125,18 +125,18 @@ impl<'a> StateFieldLookup<'a> {
             // instead. In that case, take the step and node from the first trace record.
             let first_step =
                 || state_index.recording.trace().records().first().map(|record| (record.step, record.node));
-            let ended_step = time_point_info.ended.and_then(|step_and_node| {
+            let ended_step = frame_info.ended.and_then(|step_and_node| {
                 if step_and_node.0 > 0 { Some(step_and_node) } else { first_step() }
             });
             if let Some((step, node)) = ended_step {
                 state_index.add_state_after_step(
                     (step, node),
-                    time_point,
-                    time_point_info.noted,
+                    frame,
+                    frame_info.noted,
                     &mut reconstructed_nodes[node.slot()],
                 );
             }
-            record_count = time_point_info.noted;
+            record_count = frame_info.noted;
         }
         state_index
     }
@@ -149,7 +149,7 @@ impl<'a> StateFieldLookup<'a> {
     fn add_state_after_step(
         &mut self,
         (step, node): (u32, NodeId),
-        time_point: Moment,
+        frame: FrameIndex,
         record_count: usize,
         reconstructed_node: &mut ReconstructedNode,
     ) {
@@ -158,11 +158,11 @@ impl<'a> StateFieldLookup<'a> {
             record.step == step && record.node == node && !is_cluster_wide(record.what)
         };
         let Some(index) = (0..record_count).rev().find(is_in_step) else { return };
-        let node_state = self.recording.state(node, time_point);
+        let node_state = self.recording.state(node, frame);
         let has_restarted =
             std::mem::replace(&mut reconstructed_node.incarnation, node_state.life) != node_state.life;
         let (first_changed_index, removed_entries) =
-            reconstructed_node.apply_log_changes(self.recording, node, time_point);
+            reconstructed_node.apply_log_changes(self.recording, node, frame);
         let log_from = if has_restarted { Some(1) } else { first_changed_index };
         let log_from = log_from.map(|first_index| first_index.max(node_state.covered + 1));
         let vote = reconstructed_node
@@ -243,18 +243,17 @@ impl<'a> StateFieldLookup<'a> {
 }
 
 impl ReconstructedNode {
-    /// Updates `log` with the node's recorded log changes up to the step boundary `time_point`.
+    /// Updates `log` with the node's recorded log changes up to the step boundary `frame`.
     /// Returns the lowest log index that changed, and the entries that the log held from that index on
     /// before the changes.
     fn apply_log_changes(
         &mut self,
         recording: &Recording,
         node: NodeId,
-        time_point: Moment,
+        frame: FrameIndex,
     ) -> (Option<Index>, Vec<LogEntryJson>) {
         let unapplied_changes = &recording.history(node).memory.changes[self.applied_log_changes..];
-        let due_change_count =
-            unapplied_changes.partition_point(|log_change| log_change.moment <= time_point);
+        let due_change_count = unapplied_changes.partition_point(|log_change| log_change.frame <= frame);
         let first_changed_index =
             unapplied_changes[..due_change_count].iter().map(|log_change| log_change.from).min();
         let removed_entries = first_changed_index.map_or(Vec::new(), |first_index| {

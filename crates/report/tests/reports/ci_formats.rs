@@ -50,7 +50,7 @@ fn failure_group(scenario_file: &str, seed: u64, causal_trail: &[&'static str]) 
             to: FailingRunSize { steps: 87, faults: 1, nodes: 3 },
             needs: vec!["isolate n1 @30ms".to_owned()],
         }),
-        story: Explanation::default(),
+        explanation: Explanation::default(),
     }
 }
 

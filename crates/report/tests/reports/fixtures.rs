@@ -65,7 +65,7 @@ pub(crate) fn passing_verdict(seed: u64) -> Verdict {
         faults: 0,
         commits: 412,
         violation: None,
-        early: Vec::new(),
+        invariant_violations: Vec::new(),
         expected: Vec::new(),
         not_observed: vec![Property::Audit],
         markers: coverage_markers,
@@ -75,7 +75,7 @@ pub(crate) fn passing_verdict(seed: u64) -> Verdict {
         stalled: None,
         history: None,
         drawn: Vec::new(),
-        story: None,
+        action_log: None,
         details: RunDetails::default(),
         trace: (1..=40).map(record_at_step).collect(),
     }
@@ -102,7 +102,7 @@ pub(crate) fn violated_verdict(seed: u64) -> Verdict {
             at: event_location(2_318, 87),
             facts: violation_details,
         }),
-        early: vec![InvariantViolation { finding: invariant_violation, count: 3 }],
+        invariant_violations: vec![InvariantViolation { finding: invariant_violation, count: 3 }],
         drawn: random_parameters,
         ..passing_verdict(seed)
     }

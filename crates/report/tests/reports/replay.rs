@@ -34,7 +34,7 @@ fn replay_result(divergence: Option<Divergence>) -> Replay {
         same_digest: divergence.is_none(),
         ended_early: false,
         parting: divergence,
-        story: Explanation::default(),
+        explanation: Explanation::default(),
     }
 }
 

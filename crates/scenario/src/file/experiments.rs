@@ -35,9 +35,9 @@ pub(crate) fn gaps(preset: Preset, file: &ScenarioFile, plan: &Plan) -> Vec<Stri
     // Each experiment chooses its first leader with a `timeout`.
     let scripted = file.timeline.iter().filter_map(|entry| {
         let is_at_start = entry.at.as_ref().is_some_and(|at| at.possible_range() == Some((0, 0)));
-        entry.act.as_ref().map(Action::name).filter(|name| !(is_at_start && *name == "timeout"))
+        entry.action.as_ref().map(Action::name).filter(|name| !(is_at_start && *name == "timeout"))
     });
-    let random = file.chaos.iter().flat_map(|rule| &rule.pick).map(|choice| choice.act.name());
+    let random = file.chaos.iter().flat_map(|rule| &rule.pick).map(|choice| choice.action.name());
     let actions = scripted.chain(random).filter(|name| !COVERED_ACTIONS.contains(name));
     let options = file.system.options().filter(|(name, value)| {
         let default = preset.options().find(|(other, _)| other == name).map(|(_, value)| value);
@@ -53,7 +53,7 @@ pub(crate) fn gaps(preset: Preset, file: &ScenarioFile, plan: &Plan) -> Vec<Stri
 
 fn uncovered_settings(preset: Preset, file: &ScenarioFile, plan: &Plan) -> Vec<String> {
     let (timeout, retries) = (plan.timing.election_timeout_min, file.retries());
-    let mut lengths = file.timeline.iter().filter_map(|entry| entry.lasts.as_ref()?.possible_range());
+    let mut lengths = file.timeline.iter().filter_map(|entry| entry.duration.as_ref()?.possible_range());
     let mut latencies = links(plan).map(|link| link.latency.max());
     let settings = [
         (![3, 5].contains(&plan.nodes), &*format!("a cluster of {}", plan.nodes)),

@@ -204,8 +204,8 @@ impl ScenarioFile {
         let fault_choices = self.chaos.iter().flat_map(|random_fault_source| &random_fault_source.pick);
         self.timeline
             .iter()
-            .filter_map(|timeline_entry| timeline_entry.act.as_ref())
-            .chain(fault_choices.map(|fault_choice| &fault_choice.act))
+            .filter_map(|timeline_entry| timeline_entry.action.as_ref())
+            .chain(fault_choices.map(|fault_choice| &fault_choice.action))
     }
 }
 
@@ -383,10 +383,10 @@ pub(crate) struct TimelineEntrySpec {
     /// The action, or a list of actions to run in order.
     #[serde(rename = "do", default)]
     #[schemars(schema_with = "crate::file::schema::actions_schema")]
-    pub(crate) act: Option<Action>,
+    pub(crate) action: Option<Action>,
     /// Undo the fault after this duration.
     #[serde(rename = "for")]
-    pub(crate) lasts: Option<MaybeRandom<DurationSpec>>,
+    pub(crate) duration: Option<MaybeRandom<DurationSpec>>,
     /// Keep the fault active during recovery. Cannot be combined with `for`.
     #[serde(default)]
     pub(crate) standing: bool,
@@ -433,12 +433,12 @@ pub(crate) struct FaultChoice {
     pub(crate) weight: u64,
     /// The action.
     #[serde(rename = "do")]
-    pub(crate) act: Action,
+    pub(crate) action: Action,
     #[serde(skip)]
     pub(crate) names: NodeNames,
     /// Undo the fault after this duration. If omitted, it lasts until recovery begins.
     #[serde(rename = "for")]
-    pub(crate) lasts: Option<DistributionSpec>,
+    pub(crate) duration: Option<DistributionSpec>,
 }
 
 fn default_election_timeout() -> (MaybeRandom<DurationSpec>, MaybeRandom<DurationSpec>) {

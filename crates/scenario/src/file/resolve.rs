@@ -300,9 +300,9 @@ impl TimelineEntrySpec {
         let (start_time, delay, duration) = (
             sample_duration("at", &self.at),
             sample_duration("after", &self.after),
-            sample_duration("for", &self.lasts),
+            sample_duration("for", &self.duration),
         );
-        let action = self.act.as_ref().map_or(plan::Action::Nothing, |action| match self.origin.1 {
+        let action = self.action.as_ref().map_or(plan::Action::Nothing, |action| match self.origin.1 {
             None => action.resolve(sampler, &path.field("do")),
             Some(position) => action.resolve(sampler, &path.field("do").item(position)),
         });
@@ -317,9 +317,9 @@ impl TimelineEntrySpec {
             Some(awaited) => Trigger::Whenever(awaited, delay),
         };
         TimelineEntry {
-            due: trigger,
-            act: action,
-            lasts: duration,
+            trigger,
+            action,
+            duration,
             standing: self.standing,
             note: self.note.clone(),
             id: self.id.clone(),
@@ -358,12 +358,12 @@ impl ChaosSpec {
 fn apply_swarm_testing(fault_choices: &mut [plan::FaultChoice], sampler: &mut Sampler, path: &JsonPath<'_>) {
     let swarm_path = JsonPath::Root.field("swarm");
     let mut disabled_kinds: Vec<Family> =
-        fault_choices.iter().filter_map(|choice| choice.act.fault_kind()).collect();
+        fault_choices.iter().filter_map(|choice| choice.action.fault_kind()).collect();
     disabled_kinds.sort_unstable();
     disabled_kinds.dedup();
     disabled_kinds.retain(|fault_kind| sampler.is_disabled_for_seed(&swarm_path.field(fault_kind.name())));
     for choice in fault_choices.iter_mut().filter(|choice| {
-        choice.act.fault_kind().is_some_and(|fault_kind| disabled_kinds.contains(&fault_kind))
+        choice.action.fault_kind().is_some_and(|fault_kind| disabled_kinds.contains(&fault_kind))
     }) {
         choice.weight = 0;
     }
@@ -376,8 +376,8 @@ impl FaultChoice {
     fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> plan::FaultChoice {
         plan::FaultChoice {
             weight: self.weight as u32,
-            act: self.act.resolve(sampler, &path.field("do")),
-            lasts: self.lasts.as_ref().map(|duration| duration.resolve(sampler, &path.field("for"))),
+            action: self.action.resolve(sampler, &path.field("do")),
+            duration: self.duration.as_ref().map(|duration| duration.resolve(sampler, &path.field("for"))),
             names: self.names.clone(),
         }
     }

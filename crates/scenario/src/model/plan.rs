@@ -104,7 +104,7 @@ impl Plan {
     pub fn selects_nth_message(&self) -> bool {
         let selects_by_position = |timeline_entry: &TimelineEntry| {
             timeline_entry
-                .act
+                .action
                 .message_selector()
                 .is_some_and(|selector| selector.nth != Nth::Every && selector.client.is_none())
         };
@@ -123,19 +123,22 @@ impl Plan {
     /// The actions of the timeline, followed by the random ones, including those of weight 0.
     pub fn actions(&self) -> impl Iterator<Item = &Action> {
         let choices = self.chaos.iter().flat_map(|chaos| &chaos.pick);
-        self.timeline.iter().map(|entry| &entry.act).chain(choices.map(|choice| &choice.act))
+        self.timeline.iter().map(|entry| &entry.action).chain(choices.map(|choice| &choice.action))
     }
 
     /// Like [`Plan::actions`], to change them.
     pub fn actions_mut(&mut self) -> impl Iterator<Item = &mut Action> {
         let choices = self.chaos.iter_mut().flat_map(|chaos| &mut chaos.pick);
-        self.timeline.iter_mut().map(|entry| &mut entry.act).chain(choices.map(|choice| &mut choice.act))
+        self.timeline
+            .iter_mut()
+            .map(|entry| &mut entry.action)
+            .chain(choices.map(|choice| &mut choice.action))
     }
 
     /// Returns true if any action or its trigger depends on a coverage marker (an event counted during a run).
     #[must_use]
     pub fn waits_for_coverage_marker(&self) -> bool {
-        let scripted = self.timeline.iter().filter_map(|entry| entry.due.condition());
+        let scripted = self.timeline.iter().filter_map(|entry| entry.trigger.condition());
         let mut conditions = scripted.chain(self.chaos.iter().filter_map(Chaos::condition));
         conditions.any(|condition| condition.dependencies().intersects(StateDependencies::COVERAGE_MARKERS))
             || self.actions().any(|action| *action == Action::ElectAfterRareEvent)

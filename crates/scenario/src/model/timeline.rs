@@ -12,11 +12,11 @@ use whitewater_check::types::Nanos;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct TimelineEntry {
     /// When the action runs: at a fixed time, or after a predicate becomes true.
-    pub due: Trigger,
+    pub trigger: Trigger,
     /// The action to run.
-    pub act: Action,
+    pub action: Action,
     /// The duration after which the action is undone, if any.
-    pub lasts: Option<Nanos>,
+    pub duration: Option<Nanos>,
     /// Whether the fault stays active during the final liveness check, when other faults are undone.
     pub standing: bool,
     /// A comment that appears in the trace when the action runs.
@@ -30,14 +30,22 @@ pub struct TimelineEntry {
 impl TimelineEntry {
     /// An entry that only runs `act`.
     #[must_use]
-    pub fn new(due: Trigger, act: Action) -> Self {
-        Self { due, act, lasts: None, standing: false, note: None, id: None, names: NodeNames::default() }
+    pub fn new(trigger: Trigger, action: Action) -> Self {
+        Self {
+            trigger,
+            action,
+            duration: None,
+            standing: false,
+            note: None,
+            id: None,
+            names: NodeNames::default(),
+        }
     }
 
     /// Describes the action. `resolved_nodes` is the bitmask of the nodes that its target selected, or 0 if they are unknown.
     #[must_use]
     pub fn describe(&self, resolved_nodes: u64) -> String {
-        self.act.describe_with(&self.names, resolved_nodes)
+        self.action.describe_with(&self.names, resolved_nodes)
     }
 }
 
@@ -139,9 +147,9 @@ pub struct FaultChoice {
     /// How often the fault is chosen, relative to the others; 0 means never.
     pub weight: u32,
     /// The action to run.
-    pub act: Action,
+    pub action: Action,
     /// How long the fault lasts before it is undone. `None` means until recovery begins.
-    pub lasts: Option<Distribution>,
+    pub duration: Option<Distribution>,
     /// The names of nodes that the action uses.
     pub names: NodeNames,
 }

@@ -27,7 +27,10 @@ impl Validator<'_> {
     }
 
     fn warn_if_start_reads_as_period(&mut self, entry: &TimelineEntrySpec, path: &JsonPath<'_>) {
-        if entry.lasts.is_some() || entry.standing || !entry.act.as_ref().is_some_and(Action::can_be_undone) {
+        if entry.duration.is_some()
+            || entry.standing
+            || !entry.action.as_ref().is_some_and(Action::can_be_undone)
+        {
             return;
         }
         for (field, start) in [("at", &entry.at), ("after", &entry.after)] {

@@ -40,7 +40,7 @@ impl Validator<'_> {
                 for id in parsed_condition.without_deadline().timeline_entry_ids() {
                     if self
                         .entry_with_id(id)
-                        .is_some_and(|entry| !entry.act.as_ref().is_some_and(Action::is_request))
+                        .is_some_and(|entry| !entry.action.as_ref().is_some_and(Action::is_request))
                         && self.parsed_cleanly(&JsonPath::Root.field("timeline"))
                     {
                         let message =
@@ -109,7 +109,7 @@ impl Validator<'_> {
         if let Expectation::Eventually(ConditionSpec(Ok(condition))) = expectation
             && let Some((_, limit, id)) = condition.deadline()
             && *condition.without_deadline() == predicate::Condition::LeaderElected
-            && let Some(action) = self.entry_with_id(id).and_then(|entry| entry.act.as_ref())
+            && let Some(action) = self.entry_with_id(id).and_then(|entry| entry.action.as_ref())
             && matches!(action.fault_kind(), Some(Clog | Isolate | OneWay | Partition | Pause | StallDisk))
         {
             let message = format!(

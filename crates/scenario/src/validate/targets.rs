@@ -22,7 +22,7 @@ impl Validator<'_> {
                 self.warn_misspelled_message_kind(filter.kind, &entry_path.field("when").field(stage.name()));
             }
             timeline_entry
-                .act
+                .action
                 .iter()
                 .for_each(|action| self.warn_suspicious_target(action, has_backup, &entry_path.field("do")));
         }
@@ -32,7 +32,7 @@ impl Validator<'_> {
             let choices_path = chaos_spec_path.field("pick");
             for (index, fault_choice) in chaos_spec.pick.iter().enumerate() {
                 self.warn_suspicious_target(
-                    &fault_choice.act,
+                    &fault_choice.action,
                     has_backup,
                     &choices_path.item(index).field("do"),
                 );

@@ -53,9 +53,9 @@ impl Validator<'_> {
 
     /// Validates a timeline entry's action, trace comment (`"note"`) and duration.
     fn check_timeline_entry_action(&mut self, timeline_entry: &TimelineEntrySpec, path: &JsonPath<'_>) {
-        let has_action = timeline_entry.act.is_some() || self.field_was_removed(path, "do");
+        let has_action = timeline_entry.action.is_some() || self.field_was_removed(path, "do");
         let has_note = timeline_entry.note.is_some() || self.field_was_removed(path, "note");
-        if let Some(action) = &timeline_entry.act {
+        if let Some(action) = &timeline_entry.action {
             self.check_action(action, &path.field("do"));
             self.check_uses(&timeline_entry.names, action, &path.field("do"));
         }
@@ -69,7 +69,7 @@ impl Validator<'_> {
         if timeline_entry.note.as_ref().is_some_and(|note| note.trim().is_empty()) {
             self.report_problem(&path.field("note"), "`note` must not be empty".to_owned());
         }
-        if let Some(duration) = &timeline_entry.lasts {
+        if let Some(duration) = &timeline_entry.duration {
             self.check_duration(&path.field("for"), duration, 1..=DAY);
         }
         self.check_fault_duration(timeline_entry, has_action, path);
@@ -83,12 +83,12 @@ impl Validator<'_> {
         has_action: bool,
         path: &JsonPath<'_>,
     ) {
-        let has_duration = timeline_entry.lasts.is_some();
+        let has_duration = timeline_entry.duration.is_some();
         if has_action && timeline_entry.standing && has_duration {
             let message = "a `standing` fault never ends; remove `for` or `standing`";
             return self.report_problem(&path.field("for"), message.to_owned());
         }
-        match &timeline_entry.act {
+        match &timeline_entry.action {
             Some(action) if timeline_entry.standing => {
                 self.check_permanent_fault(action, &path.field("standing"))
             }
@@ -128,12 +128,12 @@ impl Validator<'_> {
                 &MaybeRandom::Constant(fault_choice.weight),
                 0..=1_000_000,
             );
-            self.check_action(&fault_choice.act, &path.field("do"));
-            self.check_uses(&fault_choice.names, &fault_choice.act, &path.field("do"));
-            if let Some(duration) = &fault_choice.lasts {
+            self.check_action(&fault_choice.action, &path.field("do"));
+            self.check_uses(&fault_choice.names, &fault_choice.action, &path.field("do"));
+            if let Some(duration) = &fault_choice.duration {
                 self.check_distribution(&path.field("for"), Some(duration));
             }
-            self.check_action_duration(&fault_choice.act, fault_choice.lasts.is_some(), &path);
+            self.check_action_duration(&fault_choice.action, fault_choice.duration.is_some(), &path);
         }
     }
 

@@ -126,9 +126,9 @@ impl Validator<'_> {
             file.timeline.iter().filter(|timeline_entry| timeline_entry.at.is_none());
         let fault_choices = file.chaos.iter().flat_map(|chaos_spec| &chaos_spec.pick);
         if condition_triggered_entries
-            .filter_map(|timeline_entry| timeline_entry.act.as_ref())
+            .filter_map(|timeline_entry| timeline_entry.action.as_ref())
             .any(may_restart_or_resume_nodes)
-            || fault_choices.map(|fault_choice| &fault_choice.act).any(may_restart_or_resume_nodes)
+            || fault_choices.map(|fault_choice| &fault_choice.action).any(may_restart_or_resume_nodes)
         {
             return;
         }
@@ -191,7 +191,7 @@ impl Validator<'_> {
         let is_hold = |action: &Action| matches!(action, Action::Hold(_));
         let has_hold = file.actions().any(is_hold);
         for (index, timeline_entry) in file.timeline.iter().enumerate() {
-            if matches!(timeline_entry.act, Some(Action::Release)) && !has_hold {
+            if matches!(timeline_entry.action, Some(Action::Release)) && !has_hold {
                 let message = "`release` has no effect: the scenario has no `hold`";
                 self.report_problem(&path.item(index).field("do"), message.to_owned());
             }
@@ -260,7 +260,7 @@ impl Outage {
         let (Action::Crash(CrashArgs { node, after_effects: None })
         | Action::Pause(NodeArgs { node })
         | Action::Kill(NodeArgs { node })
-        | Action::Stop(NodeArgs { node })) = timeline_entry.act.as_ref()?
+        | Action::Stop(NodeArgs { node })) = timeline_entry.action.as_ref()?
         else {
             return None;
         };
@@ -307,11 +307,11 @@ fn may_restart_or_resume_nodes(action: &Action) -> bool {
 /// if the entry never does so, or is not scheduled at a fixed time.
 fn restart_time_range(timeline_entry: &TimelineEntrySpec) -> Option<(Nanos, Nanos)> {
     let (earliest_time, latest_time) = timeline_entry.at.as_ref()?.possible_range()?;
-    let action = timeline_entry.act.as_ref().filter(|action| may_restart_or_resume_nodes(action))?;
+    let action = timeline_entry.action.as_ref().filter(|action| may_restart_or_resume_nodes(action))?;
     if !action.can_be_undone() {
         return Some((earliest_time, latest_time));
     }
-    let (min_duration, max_duration) = timeline_entry.lasts.as_ref()?.possible_range()?;
+    let (min_duration, max_duration) = timeline_entry.duration.as_ref()?.possible_range()?;
     Some((earliest_time.saturating_add(min_duration), latest_time.saturating_add(max_duration)))
 }
 

@@ -13,12 +13,12 @@ const PLACEHOLDER_NOTE: &str = "...";
 
 /// Serializes a timeline entry.
 pub(super) fn timeline_entry_to_json(timeline_entry: &TimelineEntry) -> Json {
-    let TimelineEntry { act: action, names, .. } = timeline_entry;
+    let TimelineEntry { action, names, .. } = timeline_entry;
     let mut json = json_object([]);
     if let Some(id) = &timeline_entry.id {
         json.push_field("id", Json::string(id));
     }
-    match &timeline_entry.due {
+    match &timeline_entry.trigger {
         Trigger::At(start_time) => json.push_field("at", duration_to_json(*start_time)),
         Trigger::When(Awaited::Condition(condition), delay) if *condition == Condition::ALWAYS => {
             json.push_field("after", duration_to_json(*delay));
@@ -37,7 +37,7 @@ pub(super) fn timeline_entry_to_json(timeline_entry: &TimelineEntry) -> Json {
             }
         }
     }
-    if matches!(timeline_entry.due, Trigger::Whenever(..)) {
+    if matches!(timeline_entry.trigger, Trigger::Whenever(..)) {
         json.push_field("waits", Json::Scalar("false".to_owned()));
     }
     let definitions = &names.definitions;
@@ -52,7 +52,7 @@ pub(super) fn timeline_entry_to_json(timeline_entry: &TimelineEntry) -> Json {
     if *action != Action::Nothing {
         json.push_field("do", with_references(action_to_json(action), names));
     }
-    timeline_entry.lasts.iter().for_each(|duration| json.push_field("for", duration_to_json(*duration)));
+    timeline_entry.duration.iter().for_each(|duration| json.push_field("for", duration_to_json(*duration)));
     if timeline_entry.standing {
         json.push_field("standing", Json::Scalar("true".to_owned()));
     }
@@ -80,7 +80,7 @@ fn fault_choice_to_json(fault_choice: &FaultChoice) -> Json {
     if fault_choice.weight != 1 {
         json.push_field("weight", number_to_json(fault_choice.weight.into()));
     }
-    json.push_field("do", with_references(action_to_json(&fault_choice.act), &fault_choice.names));
-    fault_choice.lasts.iter().for_each(|duration| json.push_field("for", distribution_to_json(duration)));
+    json.push_field("do", with_references(action_to_json(&fault_choice.action), &fault_choice.names));
+    fault_choice.duration.iter().for_each(|duration| json.push_field("for", distribution_to_json(duration)));
     json
 }

@@ -45,7 +45,7 @@ fn conditions_and_references(plan: &mut Plan) -> (Vec<&mut Condition>, Vec<&mut 
     let mut references = Vec::new();
     for entry in &mut plan.timeline {
         references.extend(entry.names.references_mut());
-        match entry.due.awaited_mut() {
+        match entry.trigger.awaited_mut() {
             Some(Awaited::Condition(condition)) => conditions.push(condition),
             Some(Awaited::Message(message)) => references.extend(message.names.references_mut()),
             None => {}
@@ -68,7 +68,7 @@ fn conditions_and_references(plan: &mut Plan) -> (Vec<&mut Condition>, Vec<&mut 
 fn rename_ends_without_a_message(plan: &mut Plan) {
     let mut awaited = None;
     for entry in &mut plan.timeline {
-        awaited = entry.due.message().map(|trigger| trigger.selector).or(awaited);
+        awaited = entry.trigger.message().map(|trigger| trigger.selector).or(awaited);
         for reference in entry.names.references_mut() {
             if let NodeReference::End(end) = *reference
                 && awaited.is_none_or(|selector| {

@@ -196,7 +196,7 @@ fn operator_actions_parse_and_survive_a_round_trip() {
             r#"nodes: 3, beyond_raft: {is_beyond_raft},
                timeline: [{{ when: "n1.last > n2.last", do: {{ {name}: {{ node: "leader", {arguments} }} }} }}]"#
         ));
-        assert_eq!(plan.timeline[0].act, action);
+        assert_eq!(plan.timeline[0].action, action);
         let text = Scenario::format_plan(&plan, None, "A.");
         assert_eq!(Scenario::parse("a.json", &text).unwrap().plan(1).timeline, plan.timeline, "{text}");
     }
@@ -210,11 +210,11 @@ fn assert_actions_parse(cases: &[(&str, Action)]) {
         let plan = plan_with_fields(&format!(
             r#"{common_fields}, "timeline": [{{"at": "1s", "do": {text}{duration_field}}}]"#
         ));
-        assert_eq!(plan.timeline[0].act, *expected, "{text}");
+        assert_eq!(plan.timeline[0].action, *expected, "{text}");
         let chaos_fields = format!(
             r#"{common_fields}, "chaos": [{{"every": "1s", "pick": [{{"do": {text}{duration_field}}}]}}]"#
         );
-        assert_eq!(scenario_with_fields(&chaos_fields).plan(1).chaos[0].pick[0].act, *expected, "{text}");
+        assert_eq!(scenario_with_fields(&chaos_fields).plan(1).chaos[0].pick[0].action, *expected, "{text}");
     }
 }
 
@@ -228,7 +228,7 @@ fn timeline_entries_parse_time_and_predicate_triggers() {
             {"when": "term > 2", "waits": false, "after": "5ms", "do": "heal"},
             {"when": "term > 2", "waits": true, "do": "heal"}]"#,
     );
-    let describe_trigger = |timeline_position: usize| match &plan.timeline[timeline_position].due {
+    let describe_trigger = |timeline_position: usize| match &plan.timeline[timeline_position].trigger {
         Trigger::At(time) => format!("at {time}"),
         Trigger::When(predicate, delay) => format!("when {predicate} after {delay}"),
         Trigger::Whenever(predicate, delay) => format!("whenever {predicate} after {delay}"),
@@ -238,7 +238,7 @@ fn timeline_entries_parse_time_and_predicate_triggers() {
     assert_eq!(describe_trigger(2), "when leader elected after 5000000");
     assert_eq!(describe_trigger(3), "whenever term > 2 after 5000000");
     assert_eq!(describe_trigger(4), "when term > 2 after 0");
-    assert_eq!((plan.timeline[0].lasts, plan.timeline[1].lasts), (Some(2_000 * MS), None));
+    assert_eq!((plan.timeline[0].duration, plan.timeline[1].duration), (Some(2_000 * MS), None));
 }
 
 #[test]
@@ -251,7 +251,7 @@ fn timeline_entry_with_only_a_comment_parses_as_no_op() {
     let notes: Vec<Option<&str>> =
         plan.timeline.iter().map(|timeline_entry| timeline_entry.note.as_deref()).collect();
     assert_eq!(notes, [Some("The first message is lost."), Some("Somebody leads."), None]);
-    assert_eq!((&plan.timeline[1].act, plan.timeline[0].lasts), (&Action::Nothing, Some(2_000 * MS)));
+    assert_eq!((&plan.timeline[1].action, plan.timeline[0].duration), (&Action::Nothing, Some(2_000 * MS)));
 }
 
 #[test]
@@ -271,7 +271,7 @@ fn network_traffic_actions_survive_serialization_round_trip() {
         let plan = plan_with_fields(&format!(
             r#""nodes": 3, "timeline": [{{"at": "1s", "do": {text}, "for": "1s"}}]"#
         ));
-        assert_eq!(plan.timeline[0].act, action);
+        assert_eq!(plan.timeline[0].action, action);
         let serialized_plan = Scenario::format_plan(&plan, None, "b");
         assert_eq!(Scenario::parse("a.json", &serialized_plan).unwrap().plan(1).timeline, plan.timeline);
     }
@@ -280,7 +280,7 @@ fn network_traffic_actions_survive_serialization_round_trip() {
 #[test]
 fn election_after_a_rare_event_survives_serialization_round_trip() {
     let plan = plan_with_fields(r#""nodes": 3, "timeline": [{"at": "1s", "do": "elect_after_rare_event"}]"#);
-    assert_eq!(plan.timeline[0].act, Action::ElectAfterRareEvent);
+    assert_eq!(plan.timeline[0].action, Action::ElectAfterRareEvent);
     let serialized_plan = Scenario::format_plan(&plan, None, "b");
     assert_eq!(Scenario::parse("a.json", &serialized_plan).unwrap().plan(1).timeline, plan.timeline);
 }

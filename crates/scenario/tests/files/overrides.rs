@@ -43,14 +43,14 @@ fn override_replaces_existing_value() {
     let partition_plan =
         plan_with_overrides(&["timeline[0].do={\"partition\": {\"groups\": [[\"n1\"], [\"n2\"]]}}"]);
     assert!(
-        matches!(&partition_plan.timeline[0].act, whitewater_scenario::plan::Action::Partition(groups) if groups.len() == 2)
+        matches!(&partition_plan.timeline[0].action, whitewater_scenario::plan::Action::Partition(groups) if groups.len() == 2)
     );
     let nested_override_plan = plan_with_overrides(&[
         "timeline[0].do={\"partition\": {\"groups\": [[\"n1\"], [\"n2\"]]}}",
         "timeline.0.do.partition.groups.1.0=n4",
     ]);
     let expected_partition = whitewater_scenario::plan::Action::Partition(vec![0b1, 0b1000]);
-    assert_eq!(nested_override_plan.timeline[0].act, expected_partition);
+    assert_eq!(nested_override_plan.timeline[0].action, expected_partition);
 }
 
 #[test]

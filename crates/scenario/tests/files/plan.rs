@@ -249,7 +249,7 @@ const SWARM_TESTING_FIELDS: &str = r#""nodes": 3, "chaos": [
 fn disabled_fault_kinds(scenario: &Scenario, seed: u64) -> BTreeMap<Family, bool> {
     let plan = scenario.plan(seed);
     let fault_choices = plan.chaos[0].pick.iter();
-    fault_choices.filter_map(|choice| Some((choice.act.fault_kind()?, choice.weight == 0))).collect()
+    fault_choices.filter_map(|choice| Some((choice.action.fault_kind()?, choice.weight == 0))).collect()
 }
 
 #[test]

@@ -75,7 +75,7 @@ fn random_values_of_a_list_have_the_paths_of_the_file() {
         Vec::from_iter(plan.drawn.iter().map(|(path, _)| path)),
         ["timeline[0].for", "timeline[0].do[1].delay.takes", "timeline[1].at"]
     );
-    assert_eq!(plan.timeline[0].lasts, plan.timeline[1].lasts);
+    assert_eq!(plan.timeline[0].duration, plan.timeline[1].duration);
 }
 
 #[test]

@@ -15,7 +15,7 @@ fn plan_has_the_ids_triggers_and_settings_of_its_file_and_writes_them_again() {
     let request = Action::Request(Target::Nodes(0b100), 1);
     assert!(plan.actions().eq(&[Action::Ring, request, Action::Heal, Action::Heal, Action::Ring]));
     assert!(plan.timeline.iter().map(|entry| entry.id.as_deref()).eq([None, Some("write"), None]));
-    assert_eq!(plan.timeline[2].due.condition().unwrap().to_string(), "n1.last > n2.last");
+    assert_eq!(plan.timeline[2].trigger.condition().unwrap().to_string(), "n1.last > n2.last");
     assert_eq!(plan.chaos[0].condition().unwrap().to_string(), "n1.last > n3.last");
     assert!(plan.disk.partial_writes);
     assert_eq!(Scenario::parse("b.json", &Scenario::format_plan(&plan, None, "A.")).unwrap().plan(1), plan);

@@ -22,7 +22,7 @@ use whitewater_scenario::plan::{
 #[derive(Clone, Debug, Default)]
 pub struct ActionLog {
     /// The faults and other actions applied to the cluster, in order.
-    pub acts: Vec<TimelineEntry>,
+    pub actions: Vec<TimelineEntry>,
     /// The election timers that fired.
     pub timeouts: Vec<TimelineEntry>,
     /// The client requests that reached a node.
@@ -39,7 +39,7 @@ pub struct ActionLog {
 impl ActionLog {
     /// Records an action applied to the cluster.
     pub(crate) fn record_action(&mut self, now: Nanos, action: Action, duration: Option<Nanos>) {
-        self.acts.push(TimelineEntry { lasts: duration, ..timeline_entry_at(now, action) });
+        self.actions.push(TimelineEntry { duration, ..timeline_entry_at(now, action) });
     }
 
     /// Records that `node` handles an election timeout that was due at time `due_time`.
@@ -112,18 +112,18 @@ impl ActionLog {
     /// Sets the duration of every active fault so that the fault ends at `now`, when the recovery phase
     /// begins. Crashes get no duration, because restarts are recorded as separate actions.
     pub(crate) fn end_active_faults(&mut self, now: Nanos) {
-        for timeline_entry in self.acts.iter_mut().filter(|timeline_entry| !timeline_entry.standing) {
-            let Trigger::At(time) = timeline_entry.due else { continue };
+        for timeline_entry in self.actions.iter_mut().filter(|timeline_entry| !timeline_entry.standing) {
+            let Trigger::At(time) = timeline_entry.trigger else { continue };
             // Skip a fault whose own duration has already elapsed.
-            if timeline_entry.lasts.is_some_and(|duration| time.saturating_add(duration) <= now) {
+            if timeline_entry.duration.is_some_and(|duration| time.saturating_add(duration) <= now) {
                 continue;
             }
             // A throttle without a duration outlasts the other faults.
-            if timeline_entry.lasts.is_none() && matches!(timeline_entry.act, Action::Throttle(_)) {
+            if timeline_entry.duration.is_none() && matches!(timeline_entry.action, Action::Throttle(_)) {
                 continue;
             }
             let is_crash = matches!(
-                timeline_entry.act,
+                timeline_entry.action,
                 Action::Crash(_)
                     | Action::CrashAfterEffects(..)
                     | Action::Stop(_)
@@ -131,7 +131,8 @@ impl ActionLog {
                     | Action::Wipe(..)
                     | Action::Restore(..)
             );
-            timeline_entry.lasts = (timeline_entry.act.can_end() && !is_crash).then(|| (now - time).max(1));
+            timeline_entry.duration =
+                (timeline_entry.action.can_end() && !is_crash).then(|| (now - time).max(1));
         }
     }
 }
@@ -150,7 +151,8 @@ mod tests {
         for serial in [1, 2, 1, 1, 2, 3] {
             log.record_request(0, NodeId(1), Command::new(0, serial), Operation::Get { key: 0 });
         }
-        let is_retry = |entry: &TimelineEntry| matches!(entry.act, Action::Ask(_, _, ScriptedRequest::Again));
+        let is_retry =
+            |entry: &TimelineEntry| matches!(entry.action, Action::Ask(_, _, ScriptedRequest::Again));
         assert_eq!(Vec::from_iter(log.requests.iter().map(is_retry)), [false, false, true, false]);
     }
 }

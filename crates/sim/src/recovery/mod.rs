@@ -221,7 +221,7 @@ impl Recovery {
             .chaos
             .iter()
             .flat_map(|rule| &rule.pick)
-            .any(|choice| matches!(choice.act, Action::Crash(_)));
+            .any(|choice| matches!(choice.action, Action::Crash(_)));
         let excluded_nodes =
             all_nodes & !pick_recovery_nodes(view, if has_random_crashes { 0 } else { view.live_nodes() });
         // A standing `stop`, or a crash inside a step, may not have brought its node down yet.

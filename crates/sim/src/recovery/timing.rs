@@ -25,7 +25,7 @@ pub(crate) fn may_need_control(plan: &Plan) -> bool {
     let round_trip = latency.saturating_mul(2).saturating_add(plan.disk.sync.median());
     round_trip >= plan.timing.election_timeout_min / ROUND_TRIPS_PER_TIMEOUT
         || random_range(plan).is_some_and(|range| range < round_trip)
-        || plan.timeline.iter().any(|entry| entry.standing && is_filter_or_drift(&entry.act))
+        || plan.timeline.iter().any(|entry| entry.standing && is_filter_or_drift(&entry.action))
 }
 
 /// The longest latency and fsync of a control run.

@@ -26,7 +26,7 @@ impl Limitation {
         match self {
             Self::NoPersistence => {
                 let index = plan.timeline.iter().position(|entry| {
-                    needs_disk(&entry.act) || stops_node(&entry.act) && entry.lasts.is_some()
+                    needs_disk(&entry.action) || stops_node(&entry.action) && entry.duration.is_some()
                 })?;
                 let number = index + 1;
                 Some(format!("the system declares no persistence, which timeline action {number} needs"))

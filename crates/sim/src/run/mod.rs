@@ -61,7 +61,7 @@ pub struct Settings {
     pub ladder: bool,
     /// Whether to record an action log, which describes the run as scenario actions, in
     /// [`Verdict::story`].
-    pub story: bool,
+    pub action_log: bool,
     /// Whether to keep the history of client operations and their results.
     pub history: bool,
     /// Whether to run the independent linearizability checker on the history after the run. Can be slow.
@@ -79,7 +79,7 @@ impl Default for Settings {
             goes_on: false,
             until: None,
             ladder: false,
-            story: false,
+            action_log: false,
             history: false,
             judge: false,
             max_events: MAX_EVENTS,
@@ -488,7 +488,7 @@ impl<S: System> Simulation<S> {
         if world.environment.trace.is_enabled() || observer.is_some() {
             world.environment.metrics.keep_periods();
         }
-        world.environment.action_log = settings.story.then(Box::default);
+        world.environment.action_log = settings.action_log.then(Box::default);
         world.step_digests = settings.ladder.then(|| (Vec::new(), self.max_ladder_len));
         let Some(window) = window else {
             begin_recording(world, settings.keep, observer);
@@ -532,7 +532,7 @@ fn begin_recording<S: System>(
 fn forgetting_for(plan: &Plan, settings: &Settings, window: Option<TraceWindow>) -> Option<Forgetting> {
     let records_everything = settings.history || settings.keep == TraceRetention::All;
     let keeps_history =
-        settings.judge || settings.story || window.map_or(records_everything, |window| !window.forgets);
+        settings.judge || settings.action_log || window.map_or(records_everything, |window| !window.forgets);
     Forgetting::for_run(plan).filter(|_| settings.checks && !keeps_history)
 }
 

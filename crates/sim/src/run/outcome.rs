@@ -100,7 +100,7 @@ pub(super) fn build_verdict<S: System>(
         families: environment.action_reports.faults_by_kind,
         commits: environment.counters.commits,
         violation,
-        early: findings.invariant_violations().to_vec(),
+        invariant_violations: findings.invariant_violations().to_vec(),
         expected: expectations,
         not_observed: Property::ALL.into_iter().filter(is_property_unchecked).collect(),
         markers: *environment.checks.markers(),
@@ -109,7 +109,7 @@ pub(super) fn build_verdict<S: System>(
         stalled,
         history: settings.history.then(|| environment.checks.history().clone()),
         drawn: std::mem::take(&mut world.plan.drawn),
-        story: world.environment.action_log.take(),
+        action_log: world.environment.action_log.take(),
         trace: Vec::new(),
         details: RunDetails { causes, ..RunDetails::default() },
     }

@@ -16,8 +16,8 @@ pub(super) enum Place {
 impl Place {
     fn action(self, plan: &mut Plan) -> &mut Action {
         match self {
-            Self::Timeline(index) => &mut plan.timeline[index].act,
-            Self::Chaos { rule, choice } => &mut plan.chaos[rule].pick[choice].act,
+            Self::Timeline(index) => &mut plan.timeline[index].action,
+            Self::Chaos { rule, choice } => &mut plan.chaos[rule].pick[choice].action,
         }
     }
 }
@@ -57,7 +57,7 @@ impl NamedNodes {
                 .filter(|(_, names)| !names.is_empty())
                 .map(|(place, names)| (place, names.clone())),
         );
-        if actions.is_empty() && plan.timeline.iter().all(|entry| entry.due.message().is_none()) {
+        if actions.is_empty() && plan.timeline.iter().all(|entry| entry.trigger.message().is_none()) {
             return Self::default();
         }
         let mut names = Vec::new();

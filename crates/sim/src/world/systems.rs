@@ -76,7 +76,7 @@ impl<S: System> NodeSystems<S> {
         if !systems.can_force_timeouts()
             && plan.chaos.is_empty()
             && let Some(index) =
-                plan.timeline.iter().position(|entry| matches!(entry.act, Action::Timeout(_)))
+                plan.timeline.iter().position(|entry| matches!(entry.action, Action::Timeout(_)))
         {
             return Err(cannot_force_timeout_error(plan, &format!("timeline action {}", index + 1)));
         }

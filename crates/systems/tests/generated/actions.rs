@@ -15,7 +15,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
     {
         let index = record.a as usize - 1;
         let entry = &run.plan.timeline[index];
-        let action = &entry.act;
+        let action = &entry.action;
         let own_action = logged.iter().position(|(_, owner)| *owner == Some(index));
         let (own, others): (Vec<Fault>, _) =
             faults.iter().partition(|fault| Some(fault.action) == own_action);
@@ -23,14 +23,15 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
             require!(own_action.is_some(), "a fault is not injected", "entry {}", record.a);
         }
         // An operator leaves out the nodes on which the action is not possible.
-        if let Some(hit) = own_action.and_then(|position| logged[position].0.act.target())
+        if let Some(hit) = own_action.and_then(|position| logged[position].0.action.target())
             && !matches!(action, Action::Administer(..))
             && !action.is_operator_action()
             && run.names_of(index).is_none()
         {
             check_target(run, action.target(), &records[..=position], mask_of(hit))?;
             // A fault of links may wait for its peer.
-            if let (Trigger::At(due), Some(Target::Nodes(_) | Target::All)) = (&entry.due, action.target())
+            if let (Trigger::At(due), Some(Target::Nodes(_) | Target::All)) =
+                (&entry.trigger, action.target())
                 && !matches!(action, Action::Links(_) | Action::Throttle(_) | Action::CutQuorum(_))
             {
                 require!(record.time == *due, "a fault of named nodes is late", "entry {}", record.a);
@@ -39,7 +40,9 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         let report = &run.verdict.details.periods.actions.timeline[index];
         // The trace does not tell which of several events of one instant made a change.
         let is_simultaneous = |logged: &TimelineEntry| {
-            [0, logged.lasts.unwrap_or(0)].map(|duration| time_of(logged) + duration).contains(&record.time)
+            [0, logged.duration.unwrap_or(0)]
+                .map(|duration| time_of(logged) + duration)
+                .contains(&record.time)
         };
         if record.time < run.plan.run_for
             && !follows_delayed_crash(run, entry, &records[..=position])
@@ -68,7 +71,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
                 record.a
             );
         }
-        if let Trigger::At(due) = entry.due {
+        if let Trigger::At(due) = entry.trigger {
             require!(
                 report.waited_since.unwrap_or(record.time) == due,
                 "the output hides a delay",
@@ -77,7 +80,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
             );
         }
         let asked_end =
-            entry.lasts.map(|duration| record.time + duration).or(entry.standing.then_some(Nanos::MAX));
+            entry.duration.map(|duration| record.time + duration).or(entry.standing.then_some(Nanos::MAX));
         for fault in own.iter().filter(|fault| Some(fault.end) < asked_end && fault.end < run.verdict.time) {
             let is_reported = report.cut_short.iter().any(|(end, _)| *end == fault.end);
             require!(is_reported, "the output hides an early end", "{fault:?}: {report:?}");
@@ -92,7 +95,7 @@ fn follows_delayed_crash(run: &Run, entry: &TimelineEntry, records: &[Record]) -
     let time = records[records.len() - 1].time;
     let mut simultaneous = records.iter().rev().take_while(|other| other.time == time);
     let mut actions = run.plan.actions();
-    entry.due.awaited().is_some()
+    entry.trigger.awaited().is_some()
         && simultaneous.any(|other| other.what == RecordKind::Crashed)
         && actions.any(|action| matches!(action, Action::CrashAfterEffects(..)))
 }

@@ -149,7 +149,7 @@ impl Messages {
         let has_deliveries = run
             .action_log()
             .iter()
-            .any(|logged| matches!(logged.act, Action::Deliver(_) | Action::DeliverCopy(_)));
+            .any(|logged| matches!(logged.action, Action::Deliver(_) | Action::DeliverCopy(_)));
         Self {
             earliest_arrivals: BTreeMap::new(),
             has_deliveries,

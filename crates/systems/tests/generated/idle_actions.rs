@@ -35,10 +35,10 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         // A node that ignores a timeout still restarts its timer. `outcomes` checks that it did no more.
         report.no_effect.is_some_and(|reason| reason != NoEffect::NoElection)
             // A request reaches its node, even if it asks for nothing new.
-            && !matches!(entry.act, Action::Administer(..)) && !entry.act.is_operator_action()
-            && !(sizes_follow_sessions && matches!(entry.act, Action::Request(..) | Action::Ask(..)))
+            && !matches!(entry.action, Action::Administer(..)) && !entry.action.is_operator_action()
+            && !(sizes_follow_sessions && matches!(entry.action, Action::Request(..) | Action::Ask(..)))
             && report.waited_since.is_none()
-            && matches!(entry.due, Trigger::At(_))
+            && matches!(entry.trigger, Trigger::At(_))
             && entry.id.is_none() && entry.names.is_empty()
             && run
                 .scenario_records()
@@ -52,14 +52,14 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
     let index = idle_indexes[run.plan.seed as usize % idle_indexes.len()];
     let mut plan = run.plan.clone();
     let entry = &mut plan.timeline[index];
-    *entry = TimelineEntry { act: Action::Nothing, lasts: None, standing: false, ..entry.clone() };
+    *entry = TimelineEntry { action: Action::Nothing, duration: None, standing: false, ..entry.clone() };
     plan.settles = false;
     let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
     let without = runner_for(&plan).run(plan, &settings).expect("the system accepts the file");
     // A message that a fault of links kept from a node that is down could have arrived just after its restart.
     let is_of_idle_links = reports.timeline[index].no_effect == Some(NoEffect::NodeDown)
         && matches!(
-            run.plan.timeline[index].act,
+            run.plan.timeline[index].action,
             Action::Isolate(..)
                 | Action::Partition(_)
                 | Action::Bridge(_)

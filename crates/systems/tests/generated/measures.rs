@@ -33,8 +33,8 @@ fn has_reference(run: &Run) -> bool {
         .first()
         .map_or(plan.run_for, crate::model::time_of)
         .max(plan.timing.election_timeout_max);
-    let choices = plan.chaos.iter().flat_map(|rule| &rule.pick).map(|choice| &choice.act);
-    let mut actions = plan.timeline.iter().map(|entry| &entry.act).chain(choices);
+    let choices = plan.chaos.iter().flat_map(|rule| &rule.pick).map(|choice| &choice.action);
+    let mut actions = plan.timeline.iter().map(|entry| &entry.action).chain(choices);
     plan.nodes > 1
         && plan.initial_members().is_none()
         && plan.clients.len() <= 1

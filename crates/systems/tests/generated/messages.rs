@@ -48,8 +48,8 @@ fn may_select(selector: &MessageSelector, message: SeenMessage) -> bool {
 
 /// A client without backoff follows a hint without a record. The client of a `request` action never backs off.
 fn traces_every_request(run: &Run) -> bool {
-    let choices = run.plan.chaos.iter().flat_map(|rule| &rule.pick).map(|choice| &choice.act);
-    let mut actions = run.plan.timeline.iter().map(|entry| &entry.act).chain(choices);
+    let choices = run.plan.chaos.iter().flat_map(|rule| &rule.pick).map(|choice| &choice.action);
+    let mut actions = run.plan.timeline.iter().map(|entry| &entry.action).chain(choices);
     let has_action_client = actions.any(|action| matches!(action, Action::Request(..)));
     let has_refusal = || run.scenario_records().iter().any(|record| record.what == RecordKind::Refused);
     run.backs_off && !(has_action_client && has_refusal())
@@ -68,7 +68,7 @@ fn ran_at(records: &[Record], index: usize) -> Option<Nanos> {
 pub(crate) fn check_waiting_deliveries(run: &Run) -> Result<(), Finding> {
     let records = run.scenario_records();
     for (index, entry) in run.plan.timeline.iter().enumerate() {
-        let (Action::Deliver(selector) | Action::DeliverCopy(selector)) = &entry.act else {
+        let (Action::Deliver(selector) | Action::DeliverCopy(selector)) = &entry.action else {
             continue;
         };
         let Some(since) = run.verdict.details.periods.actions.timeline[index].waited_since else { continue };
@@ -101,20 +101,20 @@ pub(crate) fn check_waiting_deliveries(run: &Run) -> Result<(), Finding> {
 pub(crate) fn check_triggers(run: &Run) -> Result<(), Finding> {
     let records = run.scenario_records();
     for (index, entry) in run.plan.timeline.iter().enumerate() {
-        let Some(MessageTrigger { stage, selector, .. }) = entry.due.message() else {
+        let Some(MessageTrigger { stage, selector, .. }) = entry.trigger.message() else {
             continue;
         };
         let report = &run.verdict.details.periods.actions.timeline[index];
         let fired = report.fired_on.map(|sighting| (sighting.time, sighting.message));
         if let Some(time) = report.waited_since.or(ran_at(records, index)) {
-            let due = fired.zip(entry.due.awaited()).map(|((time, _), (_, delay))| time + delay.max(1));
+            let due = fired.zip(entry.trigger.awaited()).map(|((time, _), (_, delay))| time + delay.max(1));
             require!(
                 due == Some(time),
                 "an entry does not follow its message",
                 "timeline[{index}]: {report:?}"
             );
         }
-        let since = if index == 0 || matches!(entry.due, Trigger::Whenever(..)) {
+        let since = if index == 0 || matches!(entry.trigger, Trigger::Whenever(..)) {
             Some(0)
         } else {
             ran_at(records, index - 1)

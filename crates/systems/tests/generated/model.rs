@@ -44,7 +44,7 @@ pub(crate) struct Fault {
 }
 
 pub(crate) fn time_of(logged: &TimelineEntry) -> Nanos {
-    let Trigger::At(time) = logged.due else { panic!("the action log has only times") };
+    let Trigger::At(time) = logged.trigger else { panic!("the action log has only times") };
     time
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn logged_actions(run: &Run) -> Vec<(&TimelineEntry, Option<usize>)> 
         let entry = &run.plan.timeline[index];
         let has_duration = |logged: &TimelineEntry| {
             let end =
-                |entry: &TimelineEntry| entry.lasts.map_or(Nanos::MAX, |duration| record.time + duration);
+                |entry: &TimelineEntry| entry.duration.map_or(Nanos::MAX, |duration| record.time + duration);
             end(logged).min(run.plan.run_for) == end(entry).min(run.plan.run_for)
         };
         let nodes = Target::Nodes(run.verdict.details.periods.actions.timeline[index].nodes);
@@ -71,15 +71,15 @@ pub(crate) fn logged_actions(run: &Run) -> Vec<(&TimelineEntry, Option<usize>)> 
             })
         };
         let is_alike = |action| {
-            kind(action) == kind(&entry.act) && Action::target(action).is_none_or(|target| target == nodes)
+            kind(action) == kind(&entry.action) && Action::target(action).is_none_or(|target| target == nodes)
         };
         if let Some((_, owner)) = actions.iter_mut().find(|(logged, owner)| {
             time_of(logged) == record.time
                 && owner.is_none()
-                && logged.act.is_fault()
-                && logged.act.fault_kind() == entry.act.fault_kind()
+                && logged.action.is_fault()
+                && logged.action.fault_kind() == entry.action.fault_kind()
                 && has_duration(logged)
-                && is_alike(&logged.act)
+                && is_alike(&logged.action)
         }) {
             *owner = Some(index);
         }
@@ -93,22 +93,22 @@ pub(crate) fn faults_of(run: &Run) -> Vec<Fault> {
     // What follows is the recovery check's doing.
     actions.retain(|(logged, _)| time_of(logged) <= plan.run_for);
     for (position, (logged, entry)) in actions.into_iter().enumerate() {
-        let (start, nodes) = (time_of(logged), logged.act.target().map_or(u64::MAX, mask_of));
+        let (start, nodes) = (time_of(logged), logged.action.target().map_or(u64::MAX, mask_of));
         for fault in faults.iter_mut().filter(|fault| nodes & fault.node.bit() != 0) {
-            if repairs(&logged.act, fault.effect) {
+            if repairs(&logged.action, fault.effect) {
                 fault.end = fault.end.min(start);
             }
         }
-        let Some(effect) = effect_of(&logged.act) else { continue };
+        let Some(effect) = effect_of(&logged.action) else { continue };
         let end = if !entry.is_some_and(|index| plan.timeline[index].standing) {
-            logged.lasts.map_or(plan.run_for, |duration| plan.run_for.min(start + duration))
+            logged.duration.map_or(plan.run_for, |duration| plan.run_for.min(start + duration))
         } else if matches!(effect, Effect::Filter(..) | Effect::ClientFilter(..) | Effect::ClockRate(_)) {
             control_start(run).unwrap_or(Nanos::MAX)
         } else {
             Nanos::MAX
         };
         for node in (0..plan.nodes).map(NodeId) {
-            let hit = (0..plan.nodes).map(NodeId).filter(|to| hits(&logged.act, plan.nodes, node, *to));
+            let hit = (0..plan.nodes).map(NodeId).filter(|to| hits(&logged.action, plan.nodes, node, *to));
             let receivers = hit.map(NodeId::bit).sum();
             if receivers != 0 {
                 faults.push(Fault { effect, node, receivers, start, end, action: position });

@@ -50,13 +50,13 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         // An operator leaves out the nodes on which the action is not possible.
         if let Some((own, _)) = logged.iter().find(|(own, owner)| {
             *owner == Some(index)
-                && !matches!(own.act, Action::Administer(..))
-                && !own.act.is_operator_action()
-        }) && let Some(hit) = own.act.target().map(mask_of)
+                && !matches!(own.action, Action::Administer(..))
+                && !own.action.is_operator_action()
+        }) && let Some(hit) = own.action.target().map(mask_of)
         {
             let is_right = match names.uses.first() {
                 Some((TargetField::Node, references)) => stands_for(references, hit),
-                _ => run.plan.timeline[index].act.target().is_none_or(|target| has_role(target, hit)),
+                _ => run.plan.timeline[index].action.target().is_none_or(|target| has_role(target, hit)),
             };
             require!(is_right, "a fault misses the named nodes", "entry {} hits {hit:#b}", record.a);
         }

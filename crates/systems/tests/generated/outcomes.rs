@@ -30,7 +30,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
         let is_earlier = |other: &Record| other.time < record.time || other.what == RecordKind::Act;
         let entry = Entry {
             run,
-            action: &run.plan.timeline[index].act,
+            action: &run.plan.timeline[index].action,
             report: &run.verdict.details.periods.actions.timeline[index],
             time: record.time,
             start: records[..position].iter().rposition(is_earlier).map_or(0, |earlier| earlier + 1),

@@ -47,7 +47,7 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
 
 fn is_outside_fault_model(run: &Run, property: Property) -> bool {
     let has_action =
-        |is_match: fn(&Action) -> bool| run.action_log().iter().any(|entry| is_match(&entry.act));
+        |is_match: fn(&Action) -> bool| run.action_log().iter().any(|entry| is_match(&entry.action));
     let has_leases = run.plan.system.options.keys().any(|name| name.ends_with("lease_reads"));
     let has_wrong_clock = run.plan.clock.drift_ppm > 0
         || has_action(|action| matches!(action, Action::Drift(..) | Action::Jump(..)));
@@ -92,7 +92,7 @@ fn is_true_stall(run: &Run, kind: &str) -> bool {
     let useless_leader = run.verdict.details.useless_leader;
     let has_option = |option| run.plan.system.options.keys().any(|name| name.ends_with(option));
     let has_standing_drift =
-        run.plan.timeline.iter().any(|entry| entry.standing && matches!(entry.act, Action::Drift(..)));
+        run.plan.timeline.iter().any(|entry| entry.standing && matches!(entry.action, Action::Drift(..)));
     // A leader of an old term that no message reaches gives the same stall another name. So does a candidate that could win
     // only with the vote of a node that is cut off.
     let is_winner_idle = kind.contains("no node that could win requests votes")

@@ -26,7 +26,7 @@ impl Run {
         let plan = scenario.plan(file["seed"].as_u64().expect("every file has a seed"));
         let keep = TraceRetention::All;
         let settings =
-            Settings { keep, story: true, history: true, max_events: MAX_EVENTS, ..Settings::default() };
+            Settings { keep, action_log: true, history: true, max_events: MAX_EVENTS, ..Settings::default() };
         let mut runner = runner_for(&plan);
         runner.keep_outlines();
         let mut verdict = runner.run(plan.clone(), &settings).expect("the system accepts the file");
@@ -48,7 +48,7 @@ impl Run {
 
     /// The actions that ran, with their random choices made.
     pub(crate) fn action_log(&self) -> &[TimelineEntry] {
-        &self.verdict.story.as_ref().expect("the run keeps its action log").acts
+        &self.verdict.action_log.as_ref().expect("the run keeps its action log").actions
     }
 
     /// The names that an entry gives or uses.

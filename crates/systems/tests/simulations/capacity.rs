@@ -162,7 +162,7 @@ fn waiting_to_resend_lost_entries_is_no_pause_for_a_slow_node() {
     for seed in [8, 132] {
         let mut plan = scenario.plan(seed);
         plan.network.all.loss = Chance::per_billion(50_000_000);
-        PlanSettings::update(&mut plan, |settings| settings.capacity.as_mut().unwrap().overtaking = true);
+        plan.capacity.as_mut().unwrap().overtaking = true;
         assert_eq!(run(plan).stalled, None, "seed {seed}");
     }
 }
@@ -337,13 +337,13 @@ fn other_faults_stay_safe_with_sizes_and_observing_changes_nothing() {
     let scenario = load_scenario("campaign/combined.json");
     for seed in 1..=30 {
         let mut plan = scenario.plan(seed);
-        PlanSettings::update(&mut plan, |settings| settings.capacity = Some(capacity.clone()));
+        plan.capacity = Some(capacity.clone());
         if seed % 2 == 0 {
             plan.network = plan.network.in_order();
         }
         let traced = run_plan(
             plan.clone(),
-            &Settings { keep: TraceRetention::All, story: true, ..Settings::default() },
+            &Settings { keep: TraceRetention::All, action_log: true, ..Settings::default() },
         );
         assert_eq!((traced.outcome(), traced.digest), (Outcome::Held, run(plan).digest), "seed {seed}");
     }

@@ -2,7 +2,7 @@
 
 use crate::runs::run_plan;
 use std::ops::RangeInclusive;
-use whitewater_scenario::measure::{Measure, Measurements};
+use whitewater_scenario::measure::Measure;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::Outcome;
@@ -269,7 +269,10 @@ fn presets_stay_safe_and_recover_under_every_kind_of_fault() {
         let mut commits = 0;
         for seed in 1..=40 {
             let verdict = run_plan(scenario.plan(seed), &Settings::default());
-            assert!(verdict.outcome() == Outcome::Held && verdict.early.is_empty(), "seed {seed} of {text}");
+            assert!(
+                verdict.outcome() == Outcome::Held && verdict.invariant_violations.is_empty(),
+                "seed {seed} of {text}"
+            );
             commits += verdict.commits;
         }
         assert!(commits > 4_000, "{commits}");

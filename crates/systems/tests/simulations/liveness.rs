@@ -78,7 +78,7 @@ fn outage_that_lasts_until_the_run_ends_is_measured_as_unavailability() {
         r#""settle": false, "clients": [{ "count": 1, "every": "20ms" }], "measure": ["unavailability"],
         "timeline": [{ "at": "2s", "do": { "crash": { "node": "all" } } }]"#,
     );
-    assert!(verdict.measures[0].1.quantile(100) > Some(2_500_000_000));
+    assert!(verdict.measures.histograms.values().next().unwrap().quantile(100) > Some(2_500_000_000));
 }
 
 #[test]

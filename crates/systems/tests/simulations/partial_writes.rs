@@ -12,7 +12,7 @@ use whitewater_systems::SYSTEMS;
 /// Turns on partial writes in a plan, with this crash mode.
 pub(crate) fn with_partial_writes(mut plan: Plan, crash_mode: CrashMode) -> Plan {
     plan.disk.crash_leaves = crash_mode;
-    PlanSettings::update(&mut plan, |settings| settings.has_partial_writes = true);
+    plan.disk.partial_writes = true;
     plan
 }
 

@@ -238,7 +238,9 @@ fn has_symptom(verdict: &Verdict, symptom: BugSymptom) -> bool {
         Safety(property) => {
             verdict.violation.as_ref().is_some_and(|violation| violation.property == property)
         }
-        Invariant(property) => verdict.early.iter().any(|invariant| invariant.finding.property == property),
+        Invariant(property) => {
+            verdict.invariant_violations.iter().any(|invariant| invariant.finding.property == property)
+        }
         Stall => verdict.settling == RecoveryOutcome::Stalled,
         UnmetExpectation(prefix) => verdict
             .expected

@@ -119,7 +119,7 @@ fn stale_reads_are_allowed_only_on_request_and_once_a_clock_has_broken_a_lease()
     let scenario = load_scenario("campaign/stopped-clock.json");
     let strict_plan = |seed| {
         let mut plan = scenario.plan(seed);
-        PlanSettings::update(&mut plan, |settings| settings.allows_stale_reads = false);
+        plan.allow_stale_reads = false;
         plan
     };
     let seed =
@@ -129,7 +129,7 @@ fn stale_reads_are_allowed_only_on_request_and_once_a_clock_has_broken_a_lease()
     assert!((1..=20).any(|seed| {
         let mut plan = leases.plan(seed);
         plan.system.bug = Some("reads-locally".to_owned());
-        PlanSettings::update(&mut plan, |settings| settings.allows_stale_reads = true);
+        plan.allow_stale_reads = true;
         violates(plan, Property::FreshReads)
     }));
 }

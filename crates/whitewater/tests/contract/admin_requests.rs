@@ -106,7 +106,7 @@ type AdminTraceRecord = (u64, u8, u8, AdminEvent);
 /// Runs a plan, and returns the verdict, the transfer counts and the admin records in the trace.
 fn run_transfers(plan: Plan) -> (Verdict, AdminOutcomes, Vec<AdminTraceRecord>) {
     let mut simulation = Simulation::<TransferSystem>::new();
-    let settings = Settings { keep: TraceRetention::All, story: true, ..Settings::default() };
+    let settings = Settings { keep: TraceRetention::All, action_log: true, ..Settings::default() };
     let verdict = simulation.run(plan, &settings).expect("the system can do it");
     let admin_events = verdict.trace.iter().filter_map(|record| {
         Some((record.time / MS, record.node.0, record.peer.0, AdminEvent::from_record(record)?))
@@ -184,8 +184,8 @@ fn leadership_transfer_waits_until_a_node_matches_its_target_role() {
 fn random_transfers_plan() -> Plan {
     let transfer_choice = FaultChoice {
         weight: 1,
-        act: transfer_action(Target::Random, Target::Random),
-        lasts: None,
+        action: transfer_action(Target::Random, Target::Random),
+        duration: None,
         names: NodeNames::default(),
     };
     let trigger = ChaosTrigger::Every(Distribution::constant(30 * MS));
@@ -199,8 +199,8 @@ fn random_leadership_transfers_replay_identically_from_recorded_actions() {
     let request_count =
         admin_events.iter().filter(|(.., event)| *event == AdminEvent::TransferAsked).count() as u64;
     assert_eq!((transfer_counts.asked, verdict.faults), (request_count, 0));
-    let action_log = verdict.story.expect("it was asked for");
-    let replay_plan = Plan { timeline: action_log.acts, chaos: Vec::new(), ..random_transfers_plan() };
+    let action_log = verdict.action_log.expect("it was asked for");
+    let replay_plan = Plan { timeline: action_log.actions, chaos: Vec::new(), ..random_transfers_plan() };
     assert_eq!(run_transfers(replay_plan).2, admin_events);
 }
 
@@ -213,7 +213,10 @@ fn snapshot_request_reaches_only_running_nodes() {
     let sent_record =
         verdict.trace.iter().find(|record| record.what == RecordKind::Sent(Kind::Other)).unwrap();
     assert_eq!((sent_record.time / MS, sent_record.node, sent_record.peer), (50, NodeId(0), NodeId(2)));
-    assert_eq!(verdict.story.unwrap().acts[1].act, Action::Administer(NODE_1, AdminRequest::Snapshot));
+    assert_eq!(
+        verdict.action_log.unwrap().actions[1].action,
+        Action::Administer(NODE_1, AdminRequest::Snapshot)
+    );
 }
 
 #[test]

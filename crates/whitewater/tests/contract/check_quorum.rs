@@ -99,7 +99,7 @@ fn isolated_leader_that_exceeds_its_check_quorum_limit_is_a_violation() {
         ]
     );
     let invariant_violation = verdict
-        .early
+        .invariant_violations
         .iter()
         .find(|invariant_violation| invariant_violation.finding.property == Property::StepsDownInTime);
     assert_eq!(

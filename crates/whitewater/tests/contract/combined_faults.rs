@@ -21,7 +21,7 @@ fn plan_from_json_fields(json_fields: &str) -> Plan {
 
 fn run_with_action_log(plan: Plan) -> Verdict {
     let settings =
-        Settings { keep: TraceRetention::All, max_events: 100_000, story: true, ..Settings::default() };
+        Settings { keep: TraceRetention::All, max_events: 100_000, action_log: true, ..Settings::default() };
     Simulation::<ScriptedSystem>::new().run(plan, &settings).expect("the system supports it")
 }
 
@@ -39,11 +39,11 @@ fn late_message_fault_is_recorded_with_the_chosen_message_kind_and_delay() {
     let plan = plan_from_json_fields(
         r#""timeline": [{"at": "1ms", "do": {"straggle": {"to": "follower"}}, "for": "90ms"}]"#,
     );
-    let recorded_actions = run_with_action_log(plan).story.unwrap().acts;
-    let Action::Straggle(late_message_fault) = recorded_actions[0].act else {
+    let recorded_actions = run_with_action_log(plan).action_log.unwrap().actions;
+    let Action::Straggle(late_message_fault) = recorded_actions[0].action else {
         panic!("{recorded_actions:?}")
     };
-    assert_eq!((late_message_fault.kind, recorded_actions[0].lasts), (Some(Kind::Other), Some(90 * MS)));
+    assert_eq!((late_message_fault.kind, recorded_actions[0].duration), (Some(Kind::Other), Some(90 * MS)));
     assert!(late_message_fault.takes.is_some());
 }
 
@@ -53,7 +53,7 @@ fn cutting_the_leader_off_from_a_quorum_is_recorded_as_a_partition() {
         r#""timeline": [{"at": "55ms", "do": {"cut_quorum": {"node": "leader"}}, "for": "100ms"}]"#,
     ));
     assert_eq!(trace_times_ms(&verdict, 1, RECEIVED_RECORD)[..3], [30, 50, 170]);
-    assert_eq!(verdict.story.unwrap().acts[0].act, Action::Partition(vec![0b110]));
+    assert_eq!(verdict.action_log.unwrap().actions[0].action, Action::Partition(vec![0b110]));
 }
 
 #[test]

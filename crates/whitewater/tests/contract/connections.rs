@@ -127,7 +127,7 @@ fn ordered_links_plan(actions: Vec<(u64, Action, u64)>, seed: u64) -> Plan {
         reorder: fault_probability,
     };
     let to_timeline_entry = |(start_ms, action, duration_ms): (u64, Action, u64)| TimelineEntry {
-        lasts: Some(duration_ms * MS),
+        duration: Some(duration_ms * MS),
         ..TimelineEntry::new(Trigger::At(start_ms * MS), action)
     };
     Plan {

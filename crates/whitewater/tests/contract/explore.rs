@@ -119,7 +119,7 @@ fn explored_event_sequence_converts_to_a_scenario_timeline() {
         ],
     );
     let action_descriptions: Vec<String> =
-        explorer.scenario().timeline.iter().map(|timeline_entry| timeline_entry.act.describe(0)).collect();
+        explorer.scenario().timeline.iter().map(|timeline_entry| timeline_entry.action.describe(0)).collect();
     assert_eq!(
         action_descriptions,
         [

@@ -559,7 +559,7 @@ fn run_that_breaks_an_invariant_passes_only_if_the_expected_violation_occurs() {
         let verdict = Simulation::<ScriptedSystem>::new()
             .run(plan, &Settings::default())
             .expect("a probe has all of it");
-        assert_eq!(verdict.early.len(), 1, "{:?}", verdict.early);
+        assert_eq!(verdict.invariant_violations.len(), 1, "{:?}", verdict.invariant_violations);
         (verdict.outcome(), verdict.expected[0].measured.clone())
     };
     let invariant_name = "persist_before_send".to_owned();

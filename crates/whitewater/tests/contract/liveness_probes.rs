@@ -203,7 +203,8 @@ fn run_primary_backup(bug_name: &str, timeline: &[&str], extra_json_fields: &str
         .unwrap_or_else(|errors| panic!("{}", errors[0]))
         .plan(1);
     plan.system.bug = Some(bug_name.to_owned());
-    let settings = Settings { checks: false, keep: TraceRetention::All, story: true, ..Settings::default() };
+    let settings =
+        Settings { checks: false, keep: TraceRetention::All, action_log: true, ..Settings::default() };
     Simulation::<PrimaryBackupSystem>::new().run(plan, &settings).expect("the plan is supported")
 }
 
@@ -360,15 +361,14 @@ fn follower_fails_liveness_only_if_it_never_catches_up_under_load() {
 #[test]
 fn a_node_with_a_replaced_disk_returns_in_its_former_role() {
     let replace_n2_disk = r#"{ "at": "1s", "do": { "replace_disk": { "node": "n2" } } }"#;
-    let recorded_actions = assert_recovers("", &[replace_n2_disk]).story.expect("actions are recorded").acts;
+    let recorded_actions =
+        assert_recovers("", &[replace_n2_disk]).action_log.expect("actions are recorded").actions;
+    assert!(recorded_actions.iter().any(|timeline_entry| matches!(
+        timeline_entry.action,
+        Action::Administer(_, AdminRequest::SwapDisk)
+    )));
     assert!(
-        recorded_actions.iter().any(|timeline_entry| matches!(
-            timeline_entry.act,
-            Action::Administer(_, AdminRequest::SwapDisk)
-        ))
-    );
-    assert!(
-        !recorded_actions.iter().any(|timeline_entry| matches!(timeline_entry.act, Action::Wipe(..))),
+        !recorded_actions.iter().any(|timeline_entry| matches!(timeline_entry.action, Action::Wipe(..))),
         "shrinking must keep the guards"
     );
     assert_eq!(

@@ -203,7 +203,7 @@ fn script_plan(script: NodeScript, actions: &[(u64, Action, Option<u64>)]) -> Pl
     scripts.push(script);
     drop(scripts);
     let to_timeline_entry = |(time_ms, action, duration_ms): &(u64, Action, Option<u64>)| TimelineEntry {
-        lasts: duration_ms.map(|duration_ms| duration_ms * MS),
+        duration: duration_ms.map(|duration_ms| duration_ms * MS),
         ..TimelineEntry::new(Trigger::At(time_ms * MS), action.clone())
     };
     Plan {

@@ -299,11 +299,11 @@ fn snapshot_can_be_restored_on_other_nodes_and_after_a_restart() {
     assert_eq!(verdict.violation, None, "equal commands, equal states");
     assert!(
         verdict
-            .early
+            .invariant_violations
             .iter()
             .all(|invariant_violation| invariant_violation.finding.property != Property::Audit),
         "{:?}",
-        verdict.early
+        verdict.invariant_violations
     );
     let applied_at_ms = trace_times_ms(&verdict, 0, RecordKind::Applied)[0];
     assert!(trace_times_ms(&verdict, 1, RecordKind::Applied).is_empty());

@@ -3,7 +3,7 @@
 //! This module shares no code with those that choose the facts. It knows only the line's step and node.
 
 use crate::recording::indexed_trace::{begins_step, is_reply_kind, sent_kind};
-use crate::recording::{Moment, Recording};
+use crate::recording::{FrameIndex, Recording};
 use crate::why::facts::{Act, Fact, State};
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::observe::{Kind, Role};
@@ -40,7 +40,7 @@ impl<'a> Place<'a> {
     /// Returns false if the run contradicts the fact.
     pub(in crate::why) fn supports(&self, fact: Fact) -> bool {
         let (recording, node) = (self.recording, self.node);
-        let (records, before) = (recording.trace().records(), recording.moment_before(self.first_pos));
+        let (records, before) = (recording.trace().records(), recording.frame_before(self.first_pos));
         let is_own = |act| move |record: &Record| record.node == node && shows(record, act);
         match fact {
             Fact::Does(act) => self.records_since(self.first_pos).iter().any(is_own(act)),
@@ -50,7 +50,7 @@ impl<'a> Place<'a> {
             }
             Fact::Meanwhile(other, state) => self.has_state(other, before, state),
             Fact::WhenSent(state) => self.sender_had(state),
-            Fact::AtEnd(other, state) => self.has_state(other, recording.moments().len() - 1, state),
+            Fact::AtEnd(other, state) => self.has_state(other, recording.frames().len() - 1, state),
             Fact::VotedFor(candidate, term) => self.has_voted(candidate, term),
             Fact::NoLeader => recording.node_ids().all(|other| {
                 !recording.state(other, before).up
@@ -76,20 +76,20 @@ impl<'a> Place<'a> {
     }
 
     /// `None` if a crash or the end of the run interrupted the step, so that no state after it is known.
-    fn end_of_step(&self, node: NodeId, step: u32) -> Option<Moment> {
-        let moment = self.recording.step_end(step, node);
-        (self.recording.moments()[moment].ended == Some((step, node))).then_some(moment)
+    fn end_of_step(&self, node: NodeId, step: u32) -> Option<FrameIndex> {
+        let frame = self.recording.step_end(step, node);
+        (self.recording.frames()[frame].ended == Some((step, node))).then_some(frame)
     }
 
-    fn has_state(&self, node: NodeId, moment: Moment, claim: State) -> bool {
-        let (recording, state) = (self.recording, self.recording.state(node, moment));
+    fn has_state(&self, node: NodeId, frame: FrameIndex, claim: State) -> bool {
+        let (recording, state) = (self.recording, self.recording.state(node, frame));
         match claim {
             State::Role(role) => state.role == role,
             State::Term(term) => state.term == term,
             State::CommitIndex(index) => state.commit_index == index,
             State::LastApplied(index) => state.last_applied == index,
-            State::LogEnd(log_end) => recording.last_log_id(node, moment) == log_end,
-            State::Entry(index, entry) => recording.entry(node, index, moment) == entry,
+            State::LogEnd(log_end) => recording.last_log_id(node, frame) == log_end,
+            State::Entry(index, entry) => recording.entry(node, index, frame) == entry,
             State::Snapshot(index) => state.covered == index,
             State::Members(members) => state.members == members,
         }
@@ -99,11 +99,11 @@ impl<'a> Place<'a> {
     fn sender_had(&self, state: State) -> bool {
         let trace = self.recording.trace();
         let Record { peer: sender, cause: step, .. } = trace.records()[self.first_pos];
-        let start = trace.step_start(step).map(|(pos, _)| self.recording.moment_before(pos));
+        let start = trace.step_start(step).map(|(pos, _)| self.recording.frame_before(pos));
         [start, self.end_of_step(sender, step)]
             .into_iter()
             .flatten()
-            .any(|moment| self.has_state(sender, moment, state))
+            .any(|frame| self.has_state(sender, frame, state))
     }
 
     fn has_voted(&self, candidate: NodeId, term: Term) -> bool {
@@ -114,7 +114,7 @@ impl<'a> Place<'a> {
         };
         let mut records = self.records_since(0).iter().filter(|record| record.node == self.node);
         // A vote may be on disk although a crash kept it from being sent, or because the disk was preloaded.
-        let state = self.recording.state(self.node, self.recording.moment_before(self.last_pos));
+        let state = self.recording.state(self.node, self.recording.frame_before(self.last_pos));
         (state.stored_term, state.stored_vote) == (term, Some(candidate))
             || records.any(|record| Term::from(record.term) == term && is_vote(record))
     }
@@ -195,7 +195,7 @@ mod tests {
         let Record { time, step, node, .. } = verdict.trace[pos];
         let place = Place::new(&recording, pos, At { time, step, node });
         let denial = |count| Nth { nodes: n1.bit(), act: Act::DeniesVote(n3), since: 0, count };
-        let end_term = recording.state(n2, recording.moments().len() - 1).term;
+        let end_term = recording.state(n2, recording.frames().len() - 1).term;
         for (fact, forgery) in [
             (Does(Act::DeniesVote(n3)), Does(Act::DeniesVote(n2))),
             (Before(State::Term(1)), Before(State::Term(2))),

@@ -1,6 +1,6 @@
 //! Decides whether a problem has lasted too long to be bad luck.
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::why::explainer::Explainer;
 use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
@@ -29,12 +29,12 @@ impl Explainer<'_> {
         .then_some(first_pos)
     }
 
-    /// Returns true if no node is leader at any time from `since_time_point` to the end of the run.
-    pub(super) fn is_leaderless(&self, since_time_point: Moment) -> bool {
+    /// Returns true if no node is leader at any time from `since_frame` to the end of the run.
+    pub(super) fn is_leaderless(&self, since_frame: FrameIndex) -> bool {
         self.node_ids().all(|node| {
             self.recording
                 .history(node)
-                .first_moment_where(since_time_point, |state| state.up && state.role == Role::Leader)
+                .first_frame_where(since_frame, |state| state.up && state.role == Role::Leader)
                 .is_none()
         })
     }

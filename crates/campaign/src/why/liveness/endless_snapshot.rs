@@ -14,7 +14,7 @@ impl Explainer<'_> {
     pub(super) fn check_endless_snapshot(&mut self, node: NodeId, since_pos: usize) {
         let log_changes = self.recording.history(node).memory.changes.iter().rev();
         let mut log_change_events =
-            log_changes.filter_map(|log_change| self.recording.step_event(node, log_change.moment));
+            log_changes.filter_map(|log_change| self.recording.step_event(node, log_change.frame));
         let last_append_pos = log_change_events
             .find(|(_, event)| is_receipt_of(event, "AppendEntries"))
             .map_or(0, |(pos, _)| pos);
@@ -64,16 +64,16 @@ impl Explainer<'_> {
     /// position `pos`.
     fn commit_advances_soon(&self, node: NodeId, pos: usize) -> bool {
         let recording = self.recording;
-        let time_point = self.recording.moment_before(pos);
-        let commit_index = recording.state(node, time_point).commit_index;
+        let frame = self.recording.frame_before(pos);
+        let commit_index = recording.state(node, frame).commit_index;
         let deadline = self
             .record_at(pos)
             .time
             .saturating_add(recording.election_timeout_min().saturating_mul(MIN_FAILED_ATTEMPTS as u64));
         recording
             .history(node)
-            .first_moment_where(time_point, |state| state.commit_index > commit_index)
-            .is_some_and(|time_point| recording.moments()[time_point].time <= deadline)
+            .first_frame_where(frame, |state| state.commit_index > commit_index)
+            .is_some_and(|frame| recording.frames()[frame].time <= deadline)
     }
 
     /// Compares two snapshot chunks that arrived consecutively at a follower. If the transfer did not
@@ -87,11 +87,10 @@ impl Explainer<'_> {
         let send_pos = trace.send_pos(second_pos)?;
         let ((snapshot_index, chunk_number), (next_snapshot_index, next_chunk_number)) =
             (self.chunk_id(record)?, self.chunk_id(self.record_at(second_pos))?);
-        let is_installed = self.recording.state(node, self.recording.moment_before(second_pos)).commit_index
+        let is_installed = self.recording.state(node, self.recording.frame_before(second_pos)).commit_index
             >= snapshot_index;
         // The follower must reject a chunk from an earlier term.
-        if Term::from(record.term) < self.recording.state(node, self.recording.moment_before(first_pos)).term
-        {
+        if Term::from(record.term) < self.recording.state(node, self.recording.frame_before(first_pos)).term {
             return None;
         }
         let next_chunk_text = self.fields.format_message(self.record_at(send_pos));

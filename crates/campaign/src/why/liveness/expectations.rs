@@ -76,7 +76,7 @@ impl Explainer<'_> {
     /// Shows that an `always` condition failed before any step could change it. Returns true if so.
     fn show_invariant_false_from_start(&mut self, history: &ConditionHistory) -> bool {
         let first_true_time =
-            history.truth_changes.first().map(|(time_point, _)| self.recording.moments()[*time_point].time);
+            history.truth_changes.first().map(|(frame, _)| self.recording.frames()[*frame].time);
         let applies = history.quantifier == Quantifier::Always
             && first_true_time != Some(0)
             && has_start(self.recording);
@@ -104,11 +104,11 @@ impl Explainer<'_> {
             recovery_start.filter(|_| !expects_finally)
         };
         let end_pos = end_pos.unwrap_or(records.len());
-        let mut changes_to_failing = value_changes.iter().filter(|(time_point, condition_holds)| {
+        let mut changes_to_failing = value_changes.iter().filter(|(frame, condition_holds)| {
             *condition_holds == expects_never
-                && (expects_never || self.recording.trace_len(*time_point) <= end_pos)
+                && (expects_never || self.recording.trace_len(*frame) <= end_pos)
         });
-        let Some(&(time_point, _)) =
+        let Some(&(frame, _)) =
             (if is_invariant { changes_to_failing.next() } else { changes_to_failing.next_back() })
         else {
             if !expects_never {
@@ -120,15 +120,15 @@ impl Explainer<'_> {
             return !expects_never;
         };
         let (from_pos, to_pos) =
-            (self.recording.trace_len(time_point.saturating_sub(1)), self.recording.trace_len(time_point));
+            (self.recording.trace_len(frame.saturating_sub(1)), self.recording.trace_len(frame));
         let mut text = format!("`{condition}` becomes {expects_never}");
         if let Some(recovery_start) = recovery_start
             .filter(|start| *start < to_pos && (expects_finally || *quantifier == Quantifier::Eventually))
         {
-            let last_fault_time_point = self.recording.moment_before(recovery_start);
+            let last_fault_frame = self.recording.frame_before(recovery_start);
             if value_changes
                 .iter()
-                .rfind(|(time_point, _)| *time_point <= last_fault_time_point)
+                .rfind(|(frame, _)| *frame <= last_fault_frame)
                 .is_some_and(|(_, condition_holds)| *condition_holds)
             {
                 text += "; it was true when fault injection ended";
@@ -144,7 +144,7 @@ impl Explainer<'_> {
         if !is_invariant {
             self.show_faults_and_elections(Priority::EVENT_IN_FAILING_PERIOD, (to_pos, end_pos));
         }
-        let event = self.recording.moments()[time_point]
+        let event = self.recording.frames()[frame]
             .ended
             .and_then(|(step, _)| self.recording.trace().step_start(step));
         if let Some((_, event)) = event {
@@ -248,8 +248,8 @@ impl Explainer<'_> {
     /// Shows the faults and elections in a range of the trace, including faults that were already
     /// active, and the cluster state at the end of the range.
     fn show_events_in_range(&mut self, (from_pos, to_pos): TraceRange) {
-        let (recording, first_time_point, last_time_point) =
-            (self.recording, self.recording.moment_before(from_pos), self.recording.moment_before(to_pos));
+        let (recording, first_frame, last_frame) =
+            (self.recording, self.recording.frame_before(from_pos), self.recording.frame_before(to_pos));
         for (pos, partition) in
             LinkState::after_records(&recording.trace().records()[..from_pos]).partitions()
         {
@@ -258,30 +258,28 @@ impl Explainer<'_> {
         self.show_faults_and_elections(Priority::EVENT_IN_FAILING_PERIOD, (from_pos, to_pos + 1));
         self.check_lost_transfers(from_pos, to_pos);
         for node in self.node_ids() {
-            self.add_node_outage_line(node, first_time_point);
+            self.add_node_outage_line(node, first_frame);
             self.add_disk_stall_line(node, from_pos);
-            self.report_inbox_backlog(node, last_time_point);
+            self.report_inbox_backlog(node, last_frame);
         }
-        let leaders = self.leaders_at(last_time_point);
+        let leaders = self.leaders_at(last_frame);
         if leaders.is_empty() {
             self.show_candidacies((from_pos, to_pos));
         }
         for (leader, term) in leaders {
-            let Some(time_point) =
-                self.step_end_time_points(leader).rev().find(|time_point| *time_point <= last_time_point)
-            else {
+            let Some(frame) = self.step_end_frames(leader).rev().find(|frame| *frame <= last_frame) else {
                 continue;
             };
             let (log_end_text, commit_index) = (
-                format_log_end(recording.last_log_id(leader, time_point)),
-                recording.state(leader, time_point).commit_index,
+                format_log_end(recording.last_log_id(leader, frame)),
+                recording.state(leader, frame).commit_index,
             );
             let text = format!(
                 "{leader} is leader of term {term}; its log {log_end_text}, commitIndex is {commit_index}"
             );
-            self.add_step_line(Priority::CLUSTER_STATE, leader, time_point, "", text);
-            self.peers(leader, last_time_point)
-                .for_each(|peer| self.report_slow_follower(leader, peer, first_time_point, last_time_point));
+            self.add_step_line(Priority::CLUSTER_STATE, leader, frame, "", text);
+            self.peers(leader, last_frame)
+                .for_each(|peer| self.report_slow_follower(leader, peer, first_frame, last_frame));
         }
     }
 

@@ -1,6 +1,6 @@
 //! Shows the end of a stalled run: who is a member, and what the nodes that are behind did last.
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::recording::indexed_trace::{is_sent, received_kind};
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::facts::Fact::{AtEnd, Does, NeverSince};
@@ -18,20 +18,20 @@ const MAX_SHOWN_STUCK_NODES: usize = 2;
 impl Explainer<'_> {
     /// Returns true if `node` is running at the end of the run, with a working disk and no backlog.
     pub(in crate::why) fn is_healthy_at_end(&self, node: NodeId) -> bool {
-        let last_time_point = self.recording.moments().len() - 1;
-        self.recording.state(node, last_time_point).up
+        let last_frame = self.recording.frames().len() - 1;
+        self.recording.state(node, last_frame).up
             && self
                 .recording
                 .final_faults(node)
                 .is_some_and(|faults| !faults.paused && faults.disk == DiskState::Works)
-            && self.backlogged_since(node, last_time_point).is_none()
+            && self.backlogged_since(node, last_frame).is_none()
     }
 
     /// Shows the last committed configuration, and each node that acts on another one after trace position `since_pos`.
-    pub(super) fn report_members(&mut self, since_pos: usize, last_time_point: Moment) {
-        let Some((index, committed)) = self.show_committed_config(last_time_point) else { return };
+    pub(super) fn report_members(&mut self, since_pos: usize, last_frame: FrameIndex) {
+        let Some((index, committed)) = self.show_committed_config(last_frame) else { return };
         for node in self.node_ids() {
-            let state = self.recording.state(node, last_time_point);
+            let state = self.recording.state(node, last_frame);
             let is_member = committed.all_nodes() & node.bit() != 0;
             let is_active =
                 self.records(since_pos, usize::MAX).any(|(_, record)| record.node == node && is_sent(record));
@@ -46,22 +46,22 @@ impl Explainer<'_> {
             } else {
                 "is a learner"
             };
-            let config = self.describe_config(node, state.members, last_time_point);
-            let contrast = match self.recording.last_log_id(node, last_time_point).0 < index {
+            let config = self.describe_config(node, state.members, last_frame);
+            let contrast = match self.recording.last_log_id(node, last_frame).0 < index {
                 true => "which it does not have; it",
                 false => "but",
             };
             let text = say!("{node} {status} as of committed entry {index}, {contrast} uses {config}")
                 .stating(AtEnd(node, State::Members(state.members)));
-            self.add_step_line(Priority::STALLED_MEMBERSHIP, node, last_time_point, "§6", text);
+            self.add_step_line(Priority::STALLED_MEMBERSHIP, node, last_frame, "§6", text);
         }
     }
 
     /// Adds a line for the commit of the last configuration entry that any node has committed, and returns that entry.
-    fn show_committed_config(&mut self, last_time_point: Moment) -> Option<(Index, Membership)> {
-        let commit_index_of = |node: NodeId| self.recording.state(node, last_time_point).commit_index;
+    fn show_committed_config(&mut self, last_frame: FrameIndex) -> Option<(Index, Membership)> {
+        let commit_index_of = |node: NodeId| self.recording.state(node, last_frame).commit_index;
         let owner = self.node_ids().max_by_key(|node| commit_index_of(*node))?;
-        let (index, members) = self.latest_config(owner, commit_index_of(owner), last_time_point)?;
+        let (index, members) = self.latest_config(owner, commit_index_of(owner), last_frame)?;
         let (pos, commit) = self
             .records(0, usize::MAX)
             .find(|(_, record)| record.what == RecordKind::Committed && Index::from(record.b) >= index)?;
@@ -78,16 +78,14 @@ impl Explainer<'_> {
     }
 
     /// Shows the last step and the final state of the members that have not applied what `leader` has committed.
-    pub(super) fn report_stuck_nodes(&mut self, leader: NodeId, since_pos: usize, last_time_point: Moment) {
+    pub(super) fn report_stuck_nodes(&mut self, leader: NodeId, since_pos: usize, last_frame: FrameIndex) {
         let recording = self.recording;
         // Under load, every follower is a little behind. A stuck one lacks what was committed a while ago.
-        let cutoff_time =
-            recording.moments()[last_time_point].time.saturating_sub(recording.election_timeout_max);
-        let earlier_time_point =
-            recording.moments().partition_point(|time_point| time_point.time < cutoff_time);
-        let commit_index = recording.state(leader, earlier_time_point).commit_index;
-        let stuck_nodes = self.peers(leader, last_time_point).filter(|node| {
-            let state = recording.state(*node, last_time_point);
+        let cutoff_time = recording.frames()[last_frame].time.saturating_sub(recording.election_timeout_max);
+        let earlier_frame = recording.frames().partition_point(|frame| frame.time < cutoff_time);
+        let commit_index = recording.state(leader, earlier_frame).commit_index;
+        let stuck_nodes = self.peers(leader, last_frame).filter(|node| {
+            let state = recording.state(*node, last_frame);
             state.up && state.last_applied < commit_index
         });
         for node in stuck_nodes.take(if self.has_blamed_step() { 1 } else { MAX_SHOWN_STUCK_NODES }) {
@@ -98,28 +96,22 @@ impl Explainer<'_> {
             if !self.has_blamed_step() {
                 self.show_last_message_from(leader, node);
             }
-            let state = recording.state(node, last_time_point);
+            let state = recording.state(node, last_frame);
             let text = say!(
                 "{node} ends in term {} with commitIndex {} and lastApplied {}; its log {}",
                 AtEnd(node, State::Term(state.term)),
                 AtEnd(node, State::CommitIndex(state.commit_index)),
                 AtEnd(node, State::LastApplied(state.last_applied)),
-                AtEnd(node, State::LogEnd(recording.last_log_id(node, last_time_point)))
+                AtEnd(node, State::LogEnd(recording.last_log_id(node, last_frame)))
             );
-            self.add_step_line(
-                Priority::STUCK_NODE,
-                node,
-                last_time_point,
-                "",
-                (LineTopic::FinalState, text),
-            );
+            self.add_step_line(Priority::STUCK_NODE, node, last_frame, "", (LineTopic::FinalState, text));
         }
     }
 
     /// Shows where the leader, a node that is behind, and the node that has been silent for longest are blocked.
     pub(in crate::why) fn show_stacks(&mut self) {
         let recording = self.recording;
-        let end = recording.moments().len() - 1;
+        let end = recording.frames().len() - 1;
         let has_stacks =
             |node: &NodeId| recording.stacks.get(node.slot()).is_some_and(|stacks| !stacks.is_empty());
         let mut nodes = Vec::from_iter(self.node_ids().filter(has_stacks));

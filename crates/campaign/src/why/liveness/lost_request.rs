@@ -32,7 +32,7 @@ impl Explainer<'_> {
         let Some((pos, read)) = self.add_probe_request_line(stall, since_pos) else { return };
         let Some((answer_pos, &Record { node, .. })) = self.answer_to(read, pos) else { return };
         let [applied_before, applied_after] = [pos, answer_pos]
-            .map(|pos| self.recording.state(node, self.recording.moment_before(pos)).last_applied);
+            .map(|pos| self.recording.state(node, self.recording.frame_before(pos)).last_applied);
         let text = format!(
             "{node} answers {read}, only after the clients have stopped; since the request it has applied {} entries",
             applied_after.saturating_sub(applied_before)
@@ -50,7 +50,7 @@ impl Explainer<'_> {
     pub(super) fn explain_lost_request(&mut self, stall: &Finding, since_pos: usize) {
         let Some((pos, request)) = self.add_probe_request_line(stall, since_pos) else { return };
         let Record { node, step, .. } = *self.record_at(pos);
-        let is_leader = self.recording.state(node, self.recording.moment_before(pos)).role == Role::Leader;
+        let is_leader = self.recording.state(node, self.recording.frame_before(pos)).role == Role::Leader;
         let forwarded = self
             .records(pos, usize::MAX)
             .find(|(_, record)| matches!(record.what, RecordKind::Received(_)) && record.cause == step);
@@ -84,7 +84,7 @@ impl Explainer<'_> {
         self.add_step_line(
             Priority::STUCK_REQUEST,
             node,
-            self.recording.moments().len() - 1,
+            self.recording.frames().len() - 1,
             "§8",
             (LineTopic::FinalState, text),
         );

@@ -1,6 +1,6 @@
 //! Explains why no leader is elected (§5.2): which nodes are candidates, which are not, and whose timers never expire.
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::recording::indexed_trace::{is_send_of, received_kind, sent_kind};
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::facts::Fact::{After, Does, Meanwhile, NeverSince, NoLeader, Nth};
@@ -30,9 +30,9 @@ impl Explainer<'_> {
             .last_record_pos(node, RecordKind::ElectionTimeout, since_pos, usize::MAX)
             .unwrap_or(since_pos);
         let resets_timer = |(_, reply): &(usize, &Record)| {
-            let election_deadline = |time_point| recording.timers(node, time_point).election;
-            let time_point = recording.step_end(reply.step, node);
-            election_deadline(time_point) != election_deadline(time_point.saturating_sub(1))
+            let election_deadline = |frame| recording.timers(node, frame).election;
+            let frame = recording.step_end(reply.step, node);
+            election_deadline(frame) != election_deadline(frame.saturating_sub(1))
         };
         let denials = self.records(since_pos, usize::MAX).filter(|(_, reply)| {
             reply.node == node && is_send_of(reply, "RequestVote reply") && reply.granted() == Some(false)
@@ -47,7 +47,7 @@ impl Explainer<'_> {
         if let Some(pos) = self.first_of_sustained_failures(&resets)
             && !is_blamed
             && self.is_voter_at_end(node)
-            && self.is_leaderless(recording.moment_before(pos))
+            && self.is_leaderless(recording.frame_before(pos))
         {
             let habit = if recording.has_tick_timer {
                 " (the habit `tick_timer`, which the preset `etcd` turns on)"
@@ -70,10 +70,10 @@ impl Explainer<'_> {
         let is_role_change_to = |role: Role| move |record: &Record| record.what == RecordKind::Became(role);
         let has_elected_leader =
             self.records(since_pos, usize::MAX).any(|(_, record)| is_role_change_to(Role::Leader)(record));
-        let last_time_point = self.recording.moments().len().saturating_sub(1);
+        let last_frame = self.recording.frames().len().saturating_sub(1);
         for node in self
             .node_ids()
-            .filter(|node| candidates & node.bit() != 0 && self.recording.state(*node, last_time_point).up)
+            .filter(|node| candidates & node.bit() != 0 && self.recording.state(*node, last_frame).up)
         {
             let is_candidacy =
                 |record: &Record| record.node == node && is_role_change_to(Role::Candidate)(record);
@@ -90,25 +90,25 @@ impl Explainer<'_> {
                     let text = say!("{node} starts its {} election since {since_text}{}", nth, leader_clause);
                     self.add_line(Priority::FAILED_ELECTION, pos, "§5.2", (LineTopic::Vote, text));
                 }
-                None if self.is_non_voter_everywhere(node, last_time_point) => {}
+                None if self.is_non_voter_everywhere(node, last_frame) => {}
                 None if !has_elected_leader && self.report_pre_votes(node, since_pos) => {}
                 None if self.blocks_election_after_removal(node, since_pos) => {}
                 None if !has_elected_leader
                     && (self.is_voter_at_end(node) || !self.has_blamed_step())
                     && self
-                        .leaders_at(last_time_point)
+                        .leaders_at(last_frame)
                         .iter()
-                        .all(|(_, term)| *term < self.recording.state(node, last_time_point).term) =>
+                        .all(|(_, term)| *term < self.recording.state(node, last_frame).term) =>
                 {
                     let text = match self.is_voter_at_end(node) {
                         true => say!(
                             "{node} has started no election since {since_text}{}",
-                            self.config_clause(node, last_time_point)
+                            self.config_clause(node, last_frame)
                         )
                         .stating(NeverSince(Act::Record(RecordKind::Became(Role::Candidate)), since_pos)),
-                        false => self.describe_non_voter(node, last_time_point).into(),
+                        false => self.describe_non_voter(node, last_frame).into(),
                     };
-                    self.add_step_line(Priority::FAILED_ELECTION, node, last_time_point, "§5.2", text);
+                    self.add_step_line(Priority::FAILED_ELECTION, node, last_frame, "§5.2", text);
                 }
                 None => {}
             }
@@ -118,7 +118,7 @@ impl Explainer<'_> {
     /// A clause that names the leader when `step` begins, or says that none has been elected.
     fn describe_leader_during(&self, step: u32, has_elected_leader: bool) -> Sentence {
         let Some((pos, event)) = self.recording.trace().step_start(step) else { return Sentence::default() };
-        match self.leaders_at(self.recording.moment_before(pos)).into_iter().max_by_key(|(_, term)| *term) {
+        match self.leaders_at(self.recording.frame_before(pos)).into_iter().max_by_key(|(_, term)| *term) {
             Some((leader, term)) if leader != event.node => say!(
                 ", while {leader} is {} of term {}",
                 Meanwhile(leader, State::Role(Role::Leader)),
@@ -156,8 +156,8 @@ impl Explainer<'_> {
             self.describe_period_start(since_pos)
         );
         let text = text.stating(NeverSince(Act::Record(RecordKind::Became(Role::Candidate)), since_pos));
-        let time_point = self.recording.moment_before(pos);
-        let text = say!("{}{}", text, self.config_clause(node, time_point));
+        let frame = self.recording.frame_before(pos);
+        let text = say!("{}{}", text, self.config_clause(node, frame));
         self.add_line(Priority::FAILED_ELECTION, pos, "thesis §9.6", text);
         true
     }
@@ -166,7 +166,7 @@ impl Explainer<'_> {
     /// same (thesis §4.1).
     pub(super) fn unknown_sender_clause(&self, pos: usize) -> String {
         let Record { node, peer, .. } = *self.record_at(pos);
-        let members = self.recording.state(node, self.recording.moment_before(pos)).members;
+        let members = self.recording.state(node, self.recording.frame_before(pos)).members;
         if is_voter_in(members, peer) {
             return String::new();
         }
@@ -174,33 +174,33 @@ impl Explainer<'_> {
     }
 
     /// Names the configuration that `node` uses, unless every node is a voter in it.
-    fn config_clause(&self, node: NodeId, time_point: Moment) -> String {
-        let members = self.recording.state(node, time_point).members;
+    fn config_clause(&self, node: NodeId, frame: FrameIndex) -> String {
+        let members = self.recording.state(node, frame).members;
         match members == Membership::with_first_voters(self.recording.nodes().into()) {
             true => String::new(),
-            false => format!("; it uses {}", self.describe_config(node, members, time_point)),
+            false => format!("; it uses {}", self.describe_config(node, members, frame)),
         }
     }
 
     /// Returns true if `node` is a voter in the cluster configuration that the node itself uses at the
     /// end of the run.
     pub(super) fn is_voter_at_end(&self, node: NodeId) -> bool {
-        let last_time_point = self.recording.moments().len().saturating_sub(1);
-        is_voter_in(self.recording.state(node, last_time_point).members, node)
+        let last_frame = self.recording.frames().len().saturating_sub(1);
+        is_voter_in(self.recording.state(node, last_frame).members, node)
     }
 
     /// Returns true if `node` is not a voter in any leader's configuration. If there is no leader, the
     /// configurations of all nodes are checked.
-    fn is_non_voter_everywhere(&self, node: NodeId, last_time_point: Moment) -> bool {
-        let leaders = self.leaders_at(last_time_point);
+    fn is_non_voter_everywhere(&self, node: NodeId, last_frame: FrameIndex) -> bool {
+        let leaders = self.leaders_at(last_frame);
         let mut config_holders = self.node_ids().filter(|other_node| {
             leaders.is_empty() || leaders.iter().any(|(leader, _)| leader == other_node)
         });
         let has_voters = self.node_ids().any(|other_node| self.is_voter_at_end(other_node));
         has_voters
             && !config_holders.any(|config_holder| {
-                let latest_config = self.latest_config(config_holder, Index::MAX, last_time_point);
-                is_voter_in(self.recording.state(config_holder, last_time_point).members, node)
+                let latest_config = self.latest_config(config_holder, Index::MAX, last_frame);
+                is_voter_in(self.recording.state(config_holder, last_frame).members, node)
                     || latest_config.is_some_and(|(_, config)| is_voter_in(config, node))
             })
     }
@@ -211,12 +211,12 @@ impl Explainer<'_> {
         let events = self.records(since_pos, usize::MAX).map(|(_, event)| event);
         let resets =
             Vec::from_iter(events.filter_map(|event| Some((event, self.illegal_timer_reset(event)?))));
-        let Some(&(event, time_point)) = resets.last() else { return };
+        let Some(&(event, frame)) = resets.last() else { return };
         let node = event.node;
         let reason = if event.what == RecordKind::Received(Kind::RequestVote) {
             say!("rejects it").stating(Does(Act::DeniesVote(event.peer)))
         } else {
-            say!("is in term {}", After(State::Term(self.recording.state(node, time_point).term)))
+            say!("is in term {}", After(State::Term(self.recording.state(node, frame).term)))
         };
         let nodes = resets.iter().fold(0, |nodes, (event, _)| nodes | event.node.bit());
         let count_clause = match resets.len() {
@@ -232,19 +232,18 @@ impl Explainer<'_> {
             self.fields.format_trigger(event),
             reason
         );
-        self.blame_step(node, time_point, "§5.2", text);
+        self.blame_step(node, frame, "§5.2", text);
     }
 
     /// If `event` begins a step that must not reset the election timer but does, returns the end of that step.
-    fn illegal_timer_reset(&self, event: &Record) -> Option<Moment> {
+    fn illegal_timer_reset(&self, event: &Record) -> Option<FrameIndex> {
         let (recording, node) = (self.recording, event.node);
         let kind = received_kind(event.what)
             .filter(|kind| matches!(kind, Kind::RequestVote | Kind::AppendEntries))?;
-        let time_point = self.finished_step_end(event.step, node)?;
+        let frame = self.finished_step_end(event.step, node)?;
         let [old_deadline, new_deadline] =
-            [time_point - 1, time_point].map(|time_point| recording.timers(node, time_point).election);
-        let [state_before, state] =
-            [time_point - 1, time_point].map(|time_point| recording.state(node, time_point));
+            [frame - 1, frame].map(|frame| recording.timers(node, frame).election);
+        let [state_before, state] = [frame - 1, frame].map(|frame| recording.state(node, frame));
         // A node that enters a new term may restart its timer.
         if old_deadline? == new_deadline? || state_before.term != state.term || state.role == Role::Leader {
             return None;
@@ -259,7 +258,7 @@ impl Explainer<'_> {
         } else {
             Term::from(event.term) < state.term
         };
-        is_illegal.then_some(time_point)
+        is_illegal.then_some(frame)
     }
 
     /// Describes the event at trace position `since_pos`, to complete a sentence such as "n1 starts its 3rd

@@ -1,7 +1,7 @@
 //! Says where the time of an outage went. The cluster's state at each moment decides what it was waiting for then.
 
 use crate::recording::indexed_trace::is_send_of;
-use crate::recording::{Moment, Recording};
+use crate::recording::{FrameIndex, Recording};
 use crate::text::pluralize;
 use crate::why::format::{NANOS_PER_MILLI, format_millis, format_node_list};
 use crate::why::liveness::obstacles::{Obstacle, Obstacles};
@@ -93,13 +93,13 @@ impl Cluster {
     }
 
     /// `None` if there is a quorum without a leader. The first kind of obstacle that explains a wait is its cause.
-    fn wait_at(&self, recording: &Recording, moment: Moment) -> Option<Wait> {
+    fn wait_at(&self, recording: &Recording, frame: FrameIndex) -> Option<Wait> {
         let kind_of = |wait: Option<Wait>| wait.map(|wait| discriminant(&wait));
         let mut cause = Obstacle::Cut;
-        let mut wait = self.wait_with(cause, recording, moment);
+        let mut wait = self.wait_with(cause, recording, frame);
         let others = [Obstacle::Dropped, Obstacle::Held, Obstacle::Retransmission, Obstacle::Loss];
         for obstacle in others.into_iter().filter(|obstacle| self.obstacles.may_have(*obstacle)) {
-            let worse = self.wait_with(obstacle, recording, moment);
+            let worse = self.wait_with(obstacle, recording, frame);
             if kind_of(worse) != kind_of(wait) {
                 cause = obstacle;
                 wait = worse;
@@ -113,10 +113,10 @@ impl Cluster {
     }
 
     /// The wait if only the obstacles up to `last` counted.
-    fn wait_with(&self, last: Obstacle, recording: &Recording, moment: Moment) -> Option<Wait> {
+    fn wait_with(&self, last: Obstacle, recording: &Recording, frame: FrameIndex) -> Option<Wait> {
         let Obstacles { paused_nodes, stalled_disks, .. } = self.obstacles;
         let is_down = |link| self.obstacles.on(link).is_some_and(|obstacle| obstacle <= last);
-        let states = recording.node_ids().map(|node| (node, recording.state(node, moment)));
+        let states = recording.node_ids().map(|node| (node, recording.state(node, frame)));
         let running =
             Vec::from_iter(states.filter(|(node, state)| state.up && paused_nodes & node.bit() == 0));
         let (mut has_quorum, mut has_deaf_leader) = (false, false);
@@ -162,16 +162,16 @@ impl Cluster {
 
 /// The total time of each wait during `period`, and the number of terms in which no candidate won.
 fn split_outage(recording: &Recording, period: &Range<Nanos>) -> (BTreeMap<Wait, Nanos>, u64) {
-    let (records, moments) = (recording.trace().records(), recording.moments());
+    let (records, frames) = (recording.trace().records(), recording.frames());
     let is_leader = |record: &&Record| record.what == RecordKind::Became(Role::Leader);
     let won_terms = BTreeSet::from_iter(records.iter().filter(is_leader).map(|record| record.term));
     let mut cluster = Cluster::default();
     let mut election = Wait::Timeout;
     let mut failed_terms = BTreeSet::new();
     let (mut times, mut next_pos) = (BTreeMap::<Wait, Nanos>::new(), 0);
-    let first_moment = moments.partition_point(|moment| moment.time <= period.start).saturating_sub(1);
-    for (moment, info) in
-        moments.iter().enumerate().skip(first_moment).take_while(|(_, info)| info.time < period.end)
+    let first_frame = frames.partition_point(|frame| frame.time <= period.start).saturating_sub(1);
+    for (frame, info) in
+        frames.iter().enumerate().skip(first_frame).take_while(|(_, info)| info.time < period.end)
     {
         let mut new_failed_terms = BTreeSet::new();
         for (pos, record) in records.iter().enumerate().take(info.noted).skip(next_pos) {
@@ -190,12 +190,12 @@ fn split_outage(recording: &Recording, period: &Range<Nanos>) -> (BTreeMap<Wait,
         next_pos = info.noted;
         // The state after the last moment is known only if the run has ended there.
         let last_known_time = recording.omitted.as_ref().map_or(Nanos::MAX, |omitted| omitted.times.end);
-        let end = moments.get(moment + 1).map_or(last_known_time, |next| next.time).min(period.end);
+        let end = frames.get(frame + 1).map_or(last_known_time, |next| next.time).min(period.end);
         let mut time = info.time.max(period.start);
         // A fault can begin or end while no node takes a step.
         loop {
             cluster.obstacles.advance_to(recording, time);
-            let wait = cluster.wait_at(recording, moment);
+            let wait = cluster.wait_at(recording, frame);
             match wait {
                 None | Some(Wait::Loss) => failed_terms.append(&mut new_failed_terms),
                 Some(_) => election = Wait::Timeout,

@@ -69,7 +69,7 @@ impl Explainer<'_> {
         // next write or message. Such a crash interrupts a running step, whereas a crash that checks
         // recovery does not.
         let was_step_finished =
-            self.recording.moments()[self.recording.step_end(step, node)].ended == Some((step, node));
+            self.recording.frames()[self.recording.step_end(step, node)].ended == Some((step, node));
         let was_step_waiting = step_records()
             .last()
             .is_some_and(|(_, record)| record.time < time || record.what == RecordKind::Syncing);

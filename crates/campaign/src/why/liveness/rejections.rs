@@ -67,14 +67,14 @@ impl Explainer<'_> {
         let first_step = format_number(self.record_at(since).step);
         let mut text =
             say!("{node} rejects {leader}'s {request_name} ({} time since step {first_step})", nth);
-        if let Some(time_point) = self.finished_step_end(step, node) {
-            let term = self.recording.state(node, time_point).term;
+        if let Some(frame) = self.finished_step_end(step, node) {
+            let term = self.recording.state(node, frame).term;
             let request_term = self.recording.trace().step_start(step).map_or(0, |(_, request)| request.term);
             // The log plays no part in the rejection of an earlier term. A message without a term has 0.
             text = if (1..term).contains(&u64::from(request_term)) {
                 say!("{}; it is in term {}, later than the request's", text, After(State::Term(term)))
             } else {
-                let log_end = State::LogEnd(self.recording.last_log_id(node, time_point));
+                let log_end = State::LogEnd(self.recording.last_log_id(node, frame));
                 say!("{}; it is in term {} and its log {}", text, After(State::Term(term)), After(log_end))
             };
         }
@@ -85,8 +85,8 @@ impl Explainer<'_> {
     /// follower holds the entry that ended the leader's log at position `rejection_pos`.
     fn has_caught_up(&self, reply_pos: usize, rejection_pos: usize) -> bool {
         let (recording, Record { node: leader, peer, .. }) = (self.recording, *self.record_at(reply_pos));
-        let (index, term) = recording.last_log_id(leader, recording.moment_before(rejection_pos));
-        index == 0 || recording.term_at(peer, index, recording.moment_before(reply_pos)) == Some(term)
+        let (index, term) = recording.last_log_id(leader, recording.frame_before(rejection_pos));
+        index == 0 || recording.term_at(peer, index, recording.frame_before(reply_pos)) == Some(term)
     }
 
     /// The prevLogIndex of the request whose rejection arrives at trace position `pos`.
@@ -138,8 +138,8 @@ impl Explainer<'_> {
     fn check_next_index_lowered(&mut self, node: NodeId, leader: NodeId, rejections: &[usize]) {
         let recording = self.recording;
         let records = recording.trace().records();
-        let last_time_point = recording.moments().len().saturating_sub(1);
-        let state = recording.state(leader, last_time_point);
+        let last_frame = recording.frames().len().saturating_sub(1);
+        let state = recording.state(leader, last_frame);
         let is_current_term = |pos: &usize| Term::from(records[*pos].term) == state.term;
         let positions: Vec<usize> = rejections.iter().copied().filter(is_current_term).collect();
         // Finds the leader's next AppendEntries to the follower after a rejection. The run may have ended
@@ -168,15 +168,13 @@ impl Explainer<'_> {
         {
             return;
         }
-        let follower_ack = self
-            .acked_indexes(leader, state.term, last_time_point)
-            .into_iter()
-            .find(|(peer, _)| *peer == node);
+        let follower_ack =
+            self.acked_indexes(leader, state.term, last_frame).into_iter().find(|(peer, _)| *peer == node);
         if let Some((_, index)) = follower_ack.filter(|(_, index)| *index >= prev_index) {
             let text = format!(
                 "{leader} keeps nextIndex for {node} above index {index}, which {node} acked earlier"
             );
-            self.check_ack_from_replaced_disk(leader, node, index, last_time_point);
+            self.check_ack_from_replaced_disk(leader, node, index, last_frame);
             let was_disk_wiped =
                 self.last_record_pos(node, RecordKind::Disk(DiskState::Wiped), 0, pos).is_some();
             // Raft lets a leader trust an earlier ack. The leader is at fault only if it has the option
@@ -190,11 +188,11 @@ impl Explainer<'_> {
             } else {
                 self.add_line(Priority::RESENT_APPEND_ENTRIES, pos, "§5.3", text);
             }
-            let index_appended_time_point =
-                recording.history(node).first_moment_where(0, |state| state.last_index >= index);
-            return index_appended_time_point.into_iter().for_each(|time_point| {
-                self.queue_explanation(ExplainTask::EntryLoss(node, index, time_point))
-            });
+            let index_appended_frame =
+                recording.history(node).first_frame_where(0, |state| state.last_index >= index);
+            return index_appended_frame
+                .into_iter()
+                .for_each(|frame| self.queue_explanation(ExplainTask::EntryLoss(node, index, frame)));
         }
         let text = format!(
             "{leader} sends {node} prevLogIndex {prev_index} again after {rejection_count} rejections, \

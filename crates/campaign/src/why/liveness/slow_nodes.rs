@@ -2,7 +2,7 @@
 //! and followers that receive entries more slowly than the leader appends them. Neither case breaks
 //! a rule, so no step is blamed.
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::text::pluralize;
 use crate::why::explainer::Explainer;
 use crate::why::format::format_millis;
@@ -17,51 +17,48 @@ const LEADER_IDLE_FRACTION_DIVISOR: u64 = 4;
 
 impl Explainer<'_> {
     /// If `node`'s inbox has been non-empty for longer than the minimum election timeout, returns the
-    /// time point at which the inbox last became non-empty.
-    pub(in crate::why) fn backlogged_since(&self, node: NodeId, time_point: Moment) -> Option<Moment> {
-        let inbox_lengths = self.recording.inbox_length_changes(node, time_point);
+    /// frame at which the inbox last became non-empty.
+    pub(in crate::why) fn backlogged_since(&self, node: NodeId, frame: FrameIndex) -> Option<FrameIndex> {
+        let inbox_lengths = self.recording.inbox_length_changes(node, frame);
         let (backlog_start, _) =
             inbox_lengths.iter().rev().take_while(|(_, inbox_len)| *inbox_len > 0).last()?;
-        (self.time_between(*backlog_start, time_point) > self.recording.election_timeout_min())
+        (self.time_between(*backlog_start, frame) > self.recording.election_timeout_min())
             .then_some(*backlog_start)
     }
 
-    /// Returns the total time between two time points during which `node`'s inbox was empty.
+    /// Returns the total time between two frames during which `node`'s inbox was empty.
     pub(in crate::why) fn inbox_idle_time(
         &self,
         node: NodeId,
-        from_time_point: Moment,
-        to_time_point: Moment,
+        from_frame: FrameIndex,
+        to_frame: FrameIndex,
     ) -> Nanos {
-        let inbox_lengths = self.recording.inbox_length_changes(node, to_time_point);
-        let interval_ends =
-            inbox_lengths.iter().skip(1).map(|(time_point, _)| *time_point).chain([to_time_point]);
+        let inbox_lengths = self.recording.inbox_length_changes(node, to_frame);
+        let interval_ends = inbox_lengths.iter().skip(1).map(|(frame, _)| *frame).chain([to_frame]);
         let busy_intervals = inbox_lengths
             .iter()
             .zip(interval_ends)
-            .filter(|((_, inbox_len), interval_end)| *inbox_len > 0 && *interval_end > from_time_point);
+            .filter(|((_, inbox_len), interval_end)| *inbox_len > 0 && *interval_end > from_frame);
         let busy_time: Nanos = busy_intervals
             .map(|((interval_start, _), interval_end)| {
-                self.time_between(from_time_point.max(*interval_start), interval_end)
+                self.time_between(from_frame.max(*interval_start), interval_end)
             })
             .sum();
-        self.time_between(from_time_point, to_time_point).saturating_sub(busy_time)
+        self.time_between(from_frame, to_frame).saturating_sub(busy_time)
     }
 
-    pub(in crate::why) fn time_between(&self, from_time_point: Moment, to_time_point: Moment) -> Nanos {
-        self.recording.moments()[to_time_point]
-            .time
-            .saturating_sub(self.recording.moments()[from_time_point].time)
+    pub(in crate::why) fn time_between(&self, from_frame: FrameIndex, to_frame: FrameIndex) -> Nanos {
+        self.recording.frames()[to_frame].time.saturating_sub(self.recording.frames()[from_frame].time)
     }
 
     /// Adds an explanation line if events have been queuing in `node`'s inbox behind fsyncs for longer
     /// than an election timeout.
-    pub(in crate::why) fn report_inbox_backlog(&mut self, node: NodeId, time_point: Moment) {
-        let Some(backlog_start) = self.backlogged_since(node, time_point) else { return };
-        let Some(&(_, queued_count)) = self.recording.inbox_length_changes(node, time_point).last() else {
+    pub(in crate::why) fn report_inbox_backlog(&mut self, node: NodeId, frame: FrameIndex) {
+        let Some(backlog_start) = self.backlogged_since(node, frame) else { return };
+        let Some(&(_, queued_count)) = self.recording.inbox_length_changes(node, frame).last() else {
             return;
         };
-        let end_pos = self.recording.trace_len(time_point);
+        let end_pos = self.recording.trace_len(frame);
         // Events also queue up while a node is paused. The explanation shows the pause separately, so do
         // not attribute that backlog to an fsync.
         let is_paused = self.last_record_pos(node, RecordKind::Paused, 0, end_pos)
@@ -76,24 +73,24 @@ impl Explainer<'_> {
             let text = format!(
                 "{node} waits for an fsync, with {} queued behind it {} later; its queue has not been empty for {}",
                 pluralize(queued_count as u64, "event"),
-                format_millis(self.recording.moments()[time_point].time - self.record_at(fsync_pos).time),
-                format_millis(self.time_between(backlog_start, time_point))
+                format_millis(self.recording.frames()[frame].time - self.record_at(fsync_pos).time),
+                format_millis(self.time_between(backlog_start, frame))
             );
-            let state = self.recording.state(node, time_point);
+            let state = self.recording.state(node, frame);
             let text =
                 format!("{text} (commitIndex {}, lastApplied {})", state.commit_index, state.last_applied);
             self.add_line(Priority::SLOW_NODE, fsync_pos, "", text);
         }
     }
 
-    /// Adds an explanation line if `follower`'s log grew between two time points, but more slowly than
+    /// Adds an explanation line if `follower`'s log grew between two frames, but more slowly than
     /// `leader`'s log.
     pub(in crate::why) fn report_slow_follower(
         &mut self,
         leader: NodeId,
         follower: NodeId,
-        start: Moment,
-        end: Moment,
+        start: FrameIndex,
+        end: FrameIndex,
     ) {
         let recording = self.recording;
         let up_since = |node| {
@@ -111,16 +108,14 @@ impl Explainer<'_> {
         let earliest_start = start.max(leader_up_since).max(follower_up_since).max(term_start);
         // A node's log is recorded only when a step ends, so measure between the ends of the follower's
         // steps.
-        let Some(start) =
-            self.step_end_time_points(follower).find(|time_point| (earliest_start..end).contains(time_point))
+        let Some(start) = self.step_end_frames(follower).find(|frame| (earliest_start..end).contains(frame))
         else {
             return;
         };
-        let Some(end) = self.step_end_time_points(follower).rev().find(|time_point| *time_point <= end)
-        else {
+        let Some(end) = self.step_end_frames(follower).rev().find(|frame| *frame <= end) else {
             return;
         };
-        let last_index = |node, time_point| recording.state(node, time_point).last_index;
+        let last_index = |node, frame| recording.state(node, frame).last_index;
         let log_growth = |node| last_index(node, end).saturating_sub(last_index(node, start));
         let arrivals =
             self.records(recording.trace_len(start), recording.trace_len(end)).filter(|(_, record)| {
@@ -169,7 +164,13 @@ impl Explainer<'_> {
     }
 
     /// A follower that was cut off lags without being slow.
-    fn describe_cuts(&self, leader: NodeId, follower: NodeId, start: Moment, end: Moment) -> &'static str {
+    fn describe_cuts(
+        &self,
+        leader: NodeId,
+        follower: NodeId,
+        start: FrameIndex,
+        end: FrameIndex,
+    ) -> &'static str {
         let mut records = self.records(self.recording.trace_len(start), self.recording.trace_len(end));
         let was_cut = records.any(|(_, record)| {
             matches!(record.what, RecordKind::Cut(_))

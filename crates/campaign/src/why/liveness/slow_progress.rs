@@ -1,6 +1,6 @@
 //! Decides whether a longer deadline could help a stalled cluster.
 
-use crate::recording::{Moment, Recording};
+use crate::recording::{FrameIndex, Recording};
 use crate::why::format::format_millis;
 use crate::why::liveness::duration::MIN_FAILED_ATTEMPTS;
 use crate::why::message_fields::{Message, ReportedFields};
@@ -12,10 +12,10 @@ use whitewater_sim::trace::RecordKind;
 /// Advises a longer deadline if every node that is behind still advanced in the last quarter of the wait that began at
 /// `since`, or if that wait was too short to tell. Returns the node that the advice is about.
 pub(in crate::why) fn advise_longer_deadline(recording: &Recording, since: At) -> Option<(NodeId, String)> {
-    let now = recording.moments().last()?.time;
+    let now = recording.frames().last()?.time;
     let waited = now.saturating_sub(since.time);
     let span = (waited / 4).max(recording.election_timeout_max);
-    let start = recording.moments().partition_point(|moment| moment.time < now.saturating_sub(span));
+    let start = recording.frames().partition_point(|frame| frame.time < now.saturating_sub(span));
     let (node, reason) = match advance_of_laggards(recording, start) {
         Some((node, advance)) => {
             (node, format!("{node} still makes progress: in the last {}, {advance}", format_millis(span)))
@@ -32,8 +32,8 @@ pub(in crate::why) fn advise_longer_deadline(recording: &Recording, since: At) -
 }
 
 /// The advance of one node that is behind, if one node has led since `start` and all that are behind it have advanced.
-fn advance_of_laggards(recording: &Recording, start: Moment) -> Option<(NodeId, String)> {
-    let end = recording.moments().len() - 1;
+fn advance_of_laggards(recording: &Recording, start: FrameIndex) -> Option<(NodeId, String)> {
+    let end = recording.frames().len() - 1;
     let leaders = recording.node_ids().filter(|node| recording.state(*node, end).role == Role::Leader);
     let leader = leaders.max_by_key(|node| recording.state(*node, end).term)?;
     let state = recording.state(leader, end);
@@ -51,9 +51,14 @@ fn advance_of_laggards(recording: &Recording, start: Moment) -> Option<(NodeId, 
     advances?.pop()
 }
 
-/// Says how `node` came closer to its leader between two time points, if it did.
-fn describe_advance(recording: &Recording, node: NodeId, start: Moment, end: Moment) -> Option<String> {
-    let [before, after] = [start, end].map(|moment| recording.state(node, moment));
+/// Says how `node` came closer to its leader between two frames, if it did.
+fn describe_advance(
+    recording: &Recording,
+    node: NodeId,
+    start: FrameIndex,
+    end: FrameIndex,
+) -> Option<String> {
+    let [before, after] = [start, end].map(|frame| recording.state(node, frame));
     if after.last_applied > before.last_applied {
         return Some(format!("lastApplied rose from {} to {}", before.last_applied, after.last_applied));
     }

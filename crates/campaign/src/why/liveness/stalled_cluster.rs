@@ -1,7 +1,7 @@
 //! Explains why a cluster makes no progress (§5.6): faults that last until the end, why no leader is elected, and why a
 //! leader cannot commit.
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, received_kind, sent_kind};
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::facts::Fact::{After, AtEnd, Meanwhile, NeverSince};
@@ -24,33 +24,33 @@ use whitewater_sim::verdict::RecoveryOutcome;
 impl Explainer<'_> {
     /// Shows what was observed since the faults ended, and then looks for steps that broke a rule.
     pub(in crate::why) fn explain_stall(&mut self) {
-        let last_time_point = self.recording.moments().len().saturating_sub(1);
+        let last_frame = self.recording.frames().len().saturating_sub(1);
         let since_pos = self.recovery_phase_start().unwrap_or(0);
-        self.report_lasting_faults(since_pos, last_time_point);
-        self.node_ids().for_each(|node| _ = self.check_configuration(node, last_time_point));
+        self.report_lasting_faults(since_pos, last_frame);
+        self.node_ids().for_each(|node| _ = self.check_configuration(node, last_frame));
         if let Some(stall) =
             self.verdict.stalled.as_ref().filter(|stall| stall.stall() != Some(Stall::Recovery))
         {
             self.failing_nodes |= stall.at.node.bit();
         }
-        if self.check_stuck_request(last_time_point) {
+        if self.check_stuck_request(last_frame) {
             return;
         }
         let stall_start_pos = self.last_recovery_check_crash().unwrap_or(since_pos);
         let election_start_pos =
-            stall_start_pos.max(self.stable_leader_election_pos(last_time_point).unwrap_or(0));
+            stall_start_pos.max(self.stable_leader_election_pos(last_frame).unwrap_or(0));
         let deposers = self.report_leaders(stall_start_pos).filter(|_| election_start_pos == stall_start_pos);
         let candidates = deposers.unwrap_or(u64::MAX);
         // A step that does something wrong comes before the steps that are missing because of it.
         self.check_elections(election_start_pos, candidates);
         for node in self.node_ids() {
-            self.check_ignored_term(node, last_time_point);
-            self.check_skipped_applies_at_end(node, last_time_point);
-            self.report_inbox_backlog(node, last_time_point);
+            self.check_ignored_term(node, last_frame);
+            self.check_skipped_applies_at_end(node, last_frame);
+            self.report_inbox_backlog(node, last_frame);
         }
         self.check_append_rejections(stall_start_pos);
-        for (leader, _) in self.leaders_at(last_time_point) {
-            self.check_followers(leader, last_time_point);
+        for (leader, _) in self.leaders_at(last_frame) {
+            self.check_followers(leader, last_frame);
             self.check_transfer_timeout(leader);
         }
         // A fault that rules out recovery explains any missing link.
@@ -64,10 +64,10 @@ impl Explainer<'_> {
                 self.check_endless_snapshot(node, since_pos);
             }
         }
-        self.report_members(stall_start_pos, last_time_point);
-        for (leader, term) in self.leaders_at(last_time_point) {
-            self.explain_stalled_leader(leader, term, stall_start_pos, last_time_point);
-            self.report_stuck_nodes(leader, since_pos, last_time_point);
+        self.report_members(stall_start_pos, last_frame);
+        for (leader, term) in self.leaders_at(last_frame) {
+            self.explain_stalled_leader(leader, term, stall_start_pos, last_frame);
+            self.report_stuck_nodes(leader, since_pos, last_frame);
         }
     }
 
@@ -113,12 +113,12 @@ impl Explainer<'_> {
     }
 
     /// Shows the end of fault injection, the crashes of the recovery check, and the faults that remain.
-    fn report_lasting_faults(&mut self, since_pos: usize, last_time_point: Moment) {
+    fn report_lasting_faults(&mut self, since_pos: usize, last_frame: FrameIndex) {
         self.recovery_phase_start().into_iter().for_each(|start_pos| self.add_recovery_start_line(start_pos));
         self.show_recovery_check_crashes();
-        self.node_ids().for_each(|node| self.report_permanent_faults(node, last_time_point));
+        self.node_ids().for_each(|node| self.report_permanent_faults(node, last_frame));
         self.recovery_phase_start().into_iter().for_each(|start_pos| self.report_lasting_drops(start_pos));
-        self.node_ids().for_each(|node| self.report_halt(node, since_pos, last_time_point));
+        self.node_ids().for_each(|node| self.report_halt(node, since_pos, last_frame));
     }
 
     fn explain_stalled_leader(
@@ -126,48 +126,46 @@ impl Explainer<'_> {
         leader: NodeId,
         term: Term,
         since_pos: usize,
-        last_time_point: Moment,
+        last_frame: FrameIndex,
     ) {
         let recording = self.recording;
         let text = say!(
             "{leader} is still {} of term {}; its log {}, commitIndex is {}",
             AtEnd(leader, State::Role(Role::Leader)),
             AtEnd(leader, State::Term(term)),
-            AtEnd(leader, State::LogEnd(recording.last_log_id(leader, last_time_point))),
-            AtEnd(leader, State::CommitIndex(recording.state(leader, last_time_point).commit_index))
+            AtEnd(leader, State::LogEnd(recording.last_log_id(leader, last_frame))),
+            AtEnd(leader, State::CommitIndex(recording.state(leader, last_frame).commit_index))
         );
         self.add_step_line(
             Priority::STALLED_LEADER,
             leader,
-            last_time_point,
+            last_frame,
             "§5.3",
             (LineTopic::FinalState, text),
         );
         if self.has_blamed_step() {
             return;
         }
-        for peer in self.peers(leader, last_time_point) {
-            if !recording.state(peer, last_time_point).up {
+        for peer in self.peers(leader, last_frame) {
+            if !recording.state(peer, last_frame).up {
                 self.report_final_crash(peer);
             } else {
-                self.show_last_append(leader, peer, last_time_point);
-                self.report_slow_follower(leader, peer, recording.moment_before(since_pos), last_time_point);
+                self.show_last_append(leader, peer, last_frame);
+                self.report_slow_follower(leader, peer, recording.frame_before(since_pos), last_frame);
             }
         }
     }
 
     /// Returns the trace position of the last election, if the winner is still leader and has been for
     /// many election timeouts. Elections before that position cannot be the cause of the stall.
-    fn stable_leader_election_pos(&self, last_time_point: Moment) -> Option<usize> {
+    fn stable_leader_election_pos(&self, last_frame: FrameIndex) -> Option<usize> {
         let (pos, election_record) = self
             .records(0, usize::MAX)
             .rfind(|(_, record)| record.what == RecordKind::Became(Role::Leader))?;
-        let has_led_long_enough = self.time_between(self.recording.moment_after(pos), last_time_point)
+        let has_led_long_enough = self.time_between(self.recording.frame_after(pos), last_frame)
             > STALL_ELECTION_TIMEOUTS * self.recording.election_timeout_min();
         (has_led_long_enough
-            && self
-                .leaders_at(last_time_point)
-                .contains(&(election_record.node, election_record.term.into())))
+            && self.leaders_at(last_frame).contains(&(election_record.node, election_record.term.into())))
         .then_some(pos)
     }
 
@@ -257,9 +255,9 @@ impl Explainer<'_> {
     }
 
     /// Reports the faults that last until the end of the run and keep a node from working.
-    fn report_permanent_faults(&mut self, node: NodeId, last_time_point: Moment) {
+    fn report_permanent_faults(&mut self, node: NodeId, last_frame: FrameIndex) {
         let Some(faults) =
-            self.recording.final_faults(node).filter(|_| self.recording.state(node, last_time_point).up)
+            self.recording.final_faults(node).filter(|_| self.recording.state(node, last_frame).up)
         else {
             return;
         };
@@ -316,10 +314,10 @@ impl Explainer<'_> {
 
     /// Adds an explanation line if `node` halted itself after fault injection ended and is still down
     /// at the end of the run.
-    fn report_halt(&mut self, node: NodeId, since_pos: usize, last_time_point: Moment) {
+    fn report_halt(&mut self, node: NodeId, since_pos: usize, last_frame: FrameIndex) {
         let is_halt = |record: &Record| record.node == node && record.what == RecordKind::Halted;
         let halt_record = self.records(since_pos, usize::MAX).rfind(|(_, record)| is_halt(record));
-        if let Some((pos, _)) = halt_record.filter(|_| !self.recording.state(node, last_time_point).up) {
+        if let Some((pos, _)) = halt_record.filter(|_| !self.recording.state(node, last_frame).up) {
             let crash_pos = self.first_record_pos(node, RecordKind::Crashed, pos, usize::MAX).unwrap_or(pos);
             self.add_line(
                 Priority::PERMANENT_FAULT,
@@ -341,7 +339,7 @@ impl Explainer<'_> {
     /// Blames a node that received a message with a higher term and never adopted or persisted that
     /// term (§5.1). RequestVote is exempt, because a node may ignore it while hearing from a leader
     /// (thesis §4.2.3).
-    fn check_ignored_term(&mut self, node: NodeId, last_time_point: Moment) {
+    fn check_ignored_term(&mut self, node: NodeId, last_frame: FrameIndex) {
         let recording = self.recording;
         let must_update_term = |kind: Kind| match kind {
             Kind::AppendEntries | Kind::AppendEntriesReply | Kind::RequestVoteReply => true,
@@ -355,7 +353,7 @@ impl Explainer<'_> {
         let entered_terms = recording.history(node).frames.iter().map(|(_, state)| state.term);
         let highest_term = written_terms.chain(entered_terms).max().unwrap_or(0);
         // A node that has lost its disk may stay out of the cluster.
-        if recording.state(node, last_time_point).last_index == 0
+        if recording.state(node, last_frame).last_index == 0
             && self.first_record_pos(node, RecordKind::Disk(DiskState::Wiped), 0, usize::MAX).is_some()
         {
             return;
@@ -366,26 +364,26 @@ impl Explainer<'_> {
             is_receipt_of(event, "PreVoteReply")
                 && (is_positive_reply(event)
                     || recording.trace().send_pos(pos).is_some_and(|send_pos| {
-                        let send_time_point = recording.step_end(self.record_at(send_pos).step, event.peer);
-                        recording.state(event.peer, send_time_point).term < Term::from(event.term)
+                        let send_frame = recording.step_end(self.record_at(send_pos).step, event.peer);
+                        recording.state(event.peer, send_frame).term < Term::from(event.term)
                     }))
         };
-        let ignores_term = |time_point: &Moment| {
-            let Some((pos, event)) = recording.step_event(node, *time_point) else { return false };
+        let ignores_term = |frame: &FrameIndex| {
+            let Some((pos, event)) = recording.step_event(node, *frame) else { return false };
             received_kind(event.what).is_some_and(must_update_term)
-                && recording.state(node, *time_point).up
+                && recording.state(node, *frame).up
                 && highest_term < Term::from(event.term)
                 && !is_pre_vote_term(pos, event)
         };
-        let mut steps = (0..=last_time_point)
+        let mut steps = (0..=last_frame)
             .rev()
             .filter(ignores_term)
-            .filter_map(|time_point| Some((time_point, recording.step_event(node, time_point)?)))
+            .filter_map(|frame| Some((frame, recording.step_event(node, frame)?)))
             .peekable();
         let Some(&last_step) = steps.peek() else { return };
-        let (time_point, (pos, event)) =
+        let (frame, (pos, event)) =
             steps.find(|(_, (pos, _))| lateness(recording, *pos).is_none()).unwrap_or(last_step);
-        let state = recording.state(node, time_point);
+        let state = recording.state(node, frame);
         let text = say!(
             "{node} remains {} in term {}{}",
             After(State::Role(state.role)),
@@ -396,22 +394,20 @@ impl Explainer<'_> {
             Some(clause) => {
                 self.add_line(Priority::UNATTRIBUTED_VIOLATION, pos, "§5.1", say!("{}; {clause}", text));
             }
-            None => self.blame_step(node, time_point, "§5.1", text),
+            None => self.blame_step(node, frame, "§5.1", text),
         }
     }
 
     /// Returns true if a node might be waiting for an implementation-specific timer, other than its
     /// election and interval timers. The recording shows such a timer only when it fires. So one may be
     /// pending if any such timer fired in the run, or if the run ended less than an election timeout
-    /// after `since_time_point`.
-    pub(in crate::why) fn may_await_custom_timer(&self, since_time_point: Moment) -> bool {
-        let time_points = self.recording.moments();
-        let remaining_time = time_points.last().zip(time_points.get(since_time_point)).map_or(
-            0,
-            |(last_time_point_info, since_time_point_info)| {
-                last_time_point_info.time - since_time_point_info.time
-            },
-        );
+    /// after `since_frame`.
+    pub(in crate::why) fn may_await_custom_timer(&self, since_frame: FrameIndex) -> bool {
+        let frames = self.recording.frames();
+        let remaining_time = frames
+            .last()
+            .zip(frames.get(since_frame))
+            .map_or(0, |(last_frame_info, since_frame_info)| last_frame_info.time - since_frame_info.time);
         let is_custom_timer =
             |record: &Record| matches!(record.event(), TraceEvent::Interval { timer: Some(_) });
         remaining_time < self.recording.election_timeout_min()
@@ -419,10 +415,10 @@ impl Explainer<'_> {
     }
 
     /// Checks the last exchange of entries or a snapshot between `leader` and each follower.
-    fn check_followers(&mut self, leader: NodeId, last_time_point: Moment) {
-        for peer in self.peers(leader, last_time_point) {
-            if self.recording.state(peer, last_time_point).up {
-                self.explain_mismatched_ack(leader, peer, last_time_point);
+    fn check_followers(&mut self, leader: NodeId, last_frame: FrameIndex) {
+        for peer in self.peers(leader, last_frame) {
+            if self.recording.state(peer, last_frame).up {
+                self.explain_mismatched_ack(leader, peer, last_frame);
                 self.check_unacked_match_index(leader, peer);
                 if let Some((_, reply)) = self.last_send((peer, leader), Kind::AppendEntriesReply, usize::MAX)
                     && let Some((pos, _)) = self.recording.trace().step_start(reply.step)
@@ -443,14 +439,14 @@ impl Explainer<'_> {
     }
 
     /// Shows the leader's last AppendEntries to a follower that has not caught up, and the follower's last ack.
-    fn show_last_append(&mut self, leader: NodeId, peer: NodeId, last_time_point: Moment) {
+    fn show_last_append(&mut self, leader: NodeId, peer: NodeId, last_frame: FrameIndex) {
         let Some((pos, record)) = self.last_send((leader, peer), Kind::AppendEntries, usize::MAX) else {
-            let log_end = AtEnd(peer, State::LogEnd(self.recording.last_log_id(peer, last_time_point)));
+            let log_end = AtEnd(peer, State::LogEnd(self.recording.last_log_id(peer, last_frame)));
             let text = say!("{leader} has sent no AppendEntries to {peer}; {peer}'s log {}", log_end);
-            return self.add_step_line(Priority::STALLED_REPLICATION, leader, last_time_point, "§5.3", text);
+            return self.add_step_line(Priority::STALLED_REPLICATION, leader, last_frame, "§5.3", text);
         };
-        let state = self.recording.state(leader, last_time_point);
-        if self.acked_indexes(leader, state.term, last_time_point).contains(&(peer, state.last_index)) {
+        let state = self.recording.state(leader, last_frame);
+        if self.acked_indexes(leader, state.term, last_frame).contains(&(peer, state.last_index)) {
             return;
         }
         // The row describes the step that sends the request, so a later reply does not belong in it.
@@ -462,10 +458,10 @@ impl Explainer<'_> {
             Some(_) | None => String::new(),
         };
         let step_pos = self.recording.trace().step_start(record.step).map_or(pos, |(pos, _)| pos);
-        let moment = self.recording.moment_before(step_pos);
+        let frame = self.recording.frame_before(step_pos);
         let message = self.fields.format_message(&record);
-        let text = if self.recording.state(peer, moment).up {
-            let log_end = Meanwhile(peer, State::LogEnd(self.recording.last_log_id(peer, moment)));
+        let text = if self.recording.state(peer, frame).up {
+            let log_end = Meanwhile(peer, State::LogEnd(self.recording.last_log_id(peer, frame)));
             say!("{leader} sends its last {message} to {peer}; {peer}'s log {}{last_ack_clause}", log_end)
         } else {
             say!("{leader} sends its last {message} to {peer}, which is down")

@@ -2,7 +2,7 @@
 //! cluster. Follows the request from node to node, and blames the first step that could have
 //! advanced the request but did not.
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::recording::indexed_trace::is_receipt_of;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::format_admin_request;
@@ -17,7 +17,7 @@ use whitewater_sim::trace::{Record, RecordKind};
 impl Explainer<'_> {
     /// If the run stalled on a membership change, leadership transfer or read, looks for the step at
     /// fault. Returns true if that explains the stall.
-    pub(in crate::why) fn check_stuck_request(&mut self, last_time_point: Moment) -> bool {
+    pub(in crate::why) fn check_stuck_request(&mut self, last_frame: FrameIndex) -> bool {
         let Some(violation) = self.verdict.stalled.as_ref().filter(|_| !self.has_blamed_step()) else {
             return false;
         };
@@ -25,8 +25,8 @@ impl Explainer<'_> {
             self.recording.trace().records().partition_point(|record| record.time < violation.at.time);
         let stall = violation.stall().unwrap_or(Stall::Recovery);
         match stall {
-            Stall::Joint => self.check_stuck_joint_consensus(violation.at.node, last_time_point),
-            Stall::Change => self.check_stuck_membership_change(since_pos, last_time_point),
+            Stall::Joint => self.check_stuck_joint_consensus(violation.at.node, last_frame),
+            Stall::Change => self.check_stuck_membership_change(since_pos, last_frame),
             Stall::Transfer => self.check_stuck_transfer(since_pos),
             Stall::Read => self.check_stuck_read(violation.at.node, since_pos),
             Stall::LostRequest => {
@@ -58,8 +58,8 @@ impl Explainer<'_> {
             .rev()
             .filter(|(_, record)| matches!(record.what, RecordKind::Interval | RecordKind::ElectionTimeout));
         for (pos, &Record { node, step, .. }) in timers {
-            let [before, after] = [recording.moment_before(pos), recording.step_end(step, node)]
-                .map(|time_point| recording.state(node, time_point));
+            let [before, after] = [recording.frame_before(pos), recording.step_end(step, node)]
+                .map(|frame| recording.state(node, frame));
             if before.role == Role::Leader && (before.role, before.term) != (after.role, after.term) {
                 self.queue_explanation(ExplainTask::Election(node, before.term));
                 let text = format!(
@@ -137,22 +137,21 @@ impl Explainer<'_> {
         &self,
         peer: NodeId,
         since_pos: usize,
-        required_index: impl Fn(Moment) -> Index,
+        required_index: impl Fn(FrameIndex) -> Index,
     ) -> Option<usize> {
-        let (leader, start_time_point) =
-            (self.record_at(since_pos).node, self.recording.moment_before(since_pos));
+        let (leader, start_frame) = (self.record_at(since_pos).node, self.recording.frame_before(since_pos));
         let acked_indexes =
-            self.acked_indexes(leader, self.recording.state(leader, start_time_point).term, start_time_point);
+            self.acked_indexes(leader, self.recording.state(leader, start_frame).term, start_frame);
         if acked_indexes
             .iter()
-            .any(|(follower, index)| *follower == peer && *index >= required_index(start_time_point))
+            .any(|(follower, index)| *follower == peer && *index >= required_index(start_frame))
         {
             return Some(since_pos);
         }
         let ack = self.records(since_pos, usize::MAX).find(|(pos, record)| {
             (record.node, record.peer, record.granted()) == (leader, peer, Some(true))
                 && is_receipt_of(record, "AppendEntries reply")
-                && self.fields.read(record).covers(required_index(self.recording.moment_before(*pos)))
+                && self.fields.read(record).covers(required_index(self.recording.frame_before(*pos)))
         });
         ack.map(|(pos, _)| pos)
     }

@@ -124,11 +124,11 @@ impl Explainer<'_> {
         let (recording, Record { node, peer, cause, .. }) = (self.recording, *self.record_at(request_pos));
         // A candidate that crashed in its step was last recorded before it.
         let step_start =
-            || recording.trace().step_start(cause).map_or(0, |(pos, _)| recording.moment_before(pos));
-        let send_time_point = self.finished_step_end(cause, peer).unwrap_or_else(step_start);
+            || recording.trace().step_start(cause).map_or(0, |(pos, _)| recording.frame_before(pos));
+        let send_frame = self.finished_step_end(cause, peer).unwrap_or_else(step_start);
         [
-            recording.last_log_id(node, recording.moment_before(request_pos)),
-            recording.last_log_id(peer, send_time_point),
+            recording.last_log_id(node, recording.frame_before(request_pos)),
+            recording.last_log_id(peer, send_frame),
         ]
     }
 
@@ -145,7 +145,7 @@ impl Explainer<'_> {
         };
         // The reply may have another term than the request, so the vote is looked up by the request's.
         let (term, state) =
-            (Term::from(request.term), recording.state(voter, recording.moment_before(request_pos)));
+            (Term::from(request.term), recording.state(voter, recording.frame_before(request_pos)));
         if term < state.term {
             return (
                 Reason::StaleTerm,
@@ -209,7 +209,7 @@ impl Explainer<'_> {
     /// A clause if the node that receives the request at trace position `request_pos` may believe in a live leader.
     fn describe_leader_contact(&self, request_pos: usize) -> Option<Sentence> {
         let request = self.record_at(request_pos);
-        let state = self.recording.state(request.node, self.recording.moment_before(request_pos));
+        let state = self.recording.state(request.node, self.recording.frame_before(request_pos));
         if state.role == Role::Leader {
             return Some(say!(
                 " as {} of term {}",

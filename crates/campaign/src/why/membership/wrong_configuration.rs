@@ -1,7 +1,7 @@
 //! Finds the step in which a node's cluster configuration stopped matching the node's log and
 //! snapshot (§6, §7).
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::recording::node_history::NodeState;
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::priority::Priority;
@@ -14,13 +14,11 @@ impl Explainer<'_> {
     /// For every node whose cluster configuration affected the failure, checks that the configuration
     /// matches the node's log and snapshot.
     pub(in crate::why) fn check_configurations(&mut self) {
-        for (node, time_point) in std::mem::take(&mut self.configs_to_check) {
-            self.check_configuration(node, time_point);
+        for (node, frame) in std::mem::take(&mut self.configs_to_check) {
+            self.check_configuration(node, frame);
         }
-        if let Some((node, time_point, text)) =
-            self.stale_config_step.take().filter(|_| !self.has_blamed_step())
-        {
-            self.blame_step(node, time_point, "§6", (LineTopic::Configuration, text));
+        if let Some((node, frame, text)) = self.stale_config_step.take().filter(|_| !self.has_blamed_step()) {
+            self.blame_step(node, frame, "§6", (LineTopic::Configuration, text));
         }
     }
 
@@ -30,12 +28,12 @@ impl Explainer<'_> {
     pub(super) fn adopts_config_on_append(&self) -> bool {
         let has_adopted_on_append = |node| {
             self.recording.history(node).memory.changes.iter().any(|log_change| {
-                let [old_state, new_state] = self.states_around_step(node, log_change.moment);
+                let [old_state, new_state] = self.states_around_step(node, log_change.frame);
                 let follower_changed_config = old_state.up
                     && old_state.members != new_state.members
                     && new_state.role == Role::Follower;
                 let config_index = || {
-                    let mut configs = self.config_entries(node, log_change.moment).into_iter();
+                    let mut configs = self.config_entries(node, log_change.frame).into_iter();
                     configs.find(|(_, members)| *members == new_state.members).map_or(0, |(index, _)| index)
                 };
                 follower_changed_config
@@ -48,9 +46,9 @@ impl Explainer<'_> {
 
     /// Returns true if `node`'s snapshot may cover a later configuration entry than the recording shows. A sole voter can
     /// append, commit and compact such an entry within one step, and logs are recorded only between steps.
-    pub(super) fn may_have_unrecorded_config(&self, node: NodeId, time_point: Moment) -> bool {
-        let latest_index = self.latest_config(node, Index::MAX, time_point).map_or(0, |(index, _)| index);
-        let later_indexes = latest_index..self.recording.state(node, time_point).covered;
+    pub(super) fn may_have_unrecorded_config(&self, node: NodeId, frame: FrameIndex) -> bool {
+        let latest_index = self.latest_config(node, Index::MAX, frame).map_or(0, |(index, _)| index);
+        let later_indexes = latest_index..self.recording.state(node, frame).covered;
         let hides_config = |[before, after]: [NodeState; 2]| {
             after.role == Role::Leader
                 && (before.life, before.up) == (after.life, true)
@@ -65,54 +63,53 @@ impl Explainer<'_> {
         })
     }
 
-    /// Returns true if `node`'s cluster configuration at `time_point` contradicts the node's log and
+    /// Returns true if `node`'s cluster configuration at `frame` contradicts the node's log and
     /// snapshot. Allows both for implementations that adopt a configuration on append and for those
     /// that adopt it on apply.
-    fn is_misconfigured(&self, node: NodeId, time_point: Moment) -> bool {
-        let state = self.recording.state(node, time_point);
+    fn is_misconfigured(&self, node: NodeId, frame: FrameIndex) -> bool {
+        let state = self.recording.state(node, frame);
         if state.members.all_nodes() == 0 && state.covered > 0 {
             return state.up;
         }
-        if !state.up
-            || state.last_index > 0 && self.recording.entry(node, state.last_index, time_point).is_none()
+        if !state.up || state.last_index > 0 && self.recording.entry(node, state.last_index, frame).is_none()
         {
             return false;
         }
-        let configs = self.config_entries(node, time_point);
+        let configs = self.config_entries(node, frame);
         let Some(&(_, newest_config)) = configs.last() else {
             return !self.is_initial_config(state.members)
                 && state.members.all_nodes() != 0
                 && self.adopts_config_on_append()
-                && !self.may_have_unrecorded_config(node, time_point);
+                && !self.may_have_unrecorded_config(node, frame);
         };
         let snapshot_config_position = configs.iter().rposition(|(index, _)| *index <= state.covered);
         let config_predates_snapshot = |i| configs[i..].iter().all(|(_, members)| *members != state.members);
         newest_config != state.members
             && (self.adopts_config_on_append()
                 || snapshot_config_position.is_some_and(config_predates_snapshot))
-            && !self.may_have_unrecorded_config(node, time_point)
+            && !self.may_have_unrecorded_config(node, frame)
     }
 
-    /// If `node`'s cluster configuration at `time_point` is wrong, returns the end of the step in which
+    /// If `node`'s cluster configuration at `frame` is wrong, returns the end of the step in which
     /// that configuration first became wrong.
-    fn misconfigured_since(&self, node: NodeId, time_point: Moment) -> Option<Moment> {
-        let members = self.recording.state(node, time_point).members;
+    fn misconfigured_since(&self, node: NodeId, frame: FrameIndex) -> Option<FrameIndex> {
+        let members = self.recording.state(node, frame).members;
         let mut last_checked_state = None;
-        let misconfigured_time_points =
-            self.step_end_time_points(node).rev().skip_while(|step_end| *step_end > time_point).take_while(
+        let misconfigured_frames =
+            self.step_end_frames(node).rev().skip_while(|step_end| *step_end > frame).take_while(
                 |step_end| {
                     let state = self.recording.state(node, *step_end);
                     last_checked_state.replace(state) == Some(state)
                         || state.members == members && self.is_misconfigured(node, *step_end)
                 },
             );
-        misconfigured_time_points.last()
+        misconfigured_frames.last()
     }
 
-    /// If `node`'s cluster configuration at `time_point` contradicts the node's log and snapshot, blames
+    /// If `node`'s cluster configuration at `frame` contradicts the node's log and snapshot, blames
     /// the step that introduced the error and returns true.
-    pub(in crate::why) fn check_configuration(&mut self, node: NodeId, time_point: Moment) -> bool {
-        let Some(wrong_since) = self.misconfigured_since(node, time_point) else { return false };
+    pub(in crate::why) fn check_configuration(&mut self, node: NodeId, frame: FrameIndex) -> bool {
+        let Some(wrong_since) = self.misconfigured_since(node, frame) else { return false };
         let Some((pos, event)) = self.recording.step_event(node, wrong_since) else { return false };
         if self.lines_of_step(event.step).any(|ranked_line| ranked_line.line.broken) {
             return true;
@@ -135,7 +132,7 @@ impl Explainer<'_> {
                 self.add_line(Priority::WRONG_CONFIGURATION, pos, "§7", (LineTopic::Configuration, text));
                 let author = self.record_at(origin_pos).node;
                 let later_entry = self
-                    .latest_config(author, Index::MAX, self.recording.moment_after(origin_pos))
+                    .latest_config(author, Index::MAX, self.recording.frame_after(origin_pos))
                     .filter(|(index, members)| *index > state.covered && *members == state.members)
                     .map(|(index, _)| format!(", the configuration of its later entry {index},"))
                     .unwrap_or_default();
@@ -164,14 +161,13 @@ impl Explainer<'_> {
         })
     }
 
-    /// Returns true if `node`'s cluster configuration at `time_point` came from the node's snapshot rather
+    /// Returns true if `node`'s cluster configuration at `frame` came from the node's snapshot rather
     /// than from a log entry.
-    fn is_config_from_snapshot(&self, node: NodeId, time_point: Moment) -> bool {
-        let [old_state, new_state] = self.states_around_step(node, time_point);
+    fn is_config_from_snapshot(&self, node: NodeId, frame: FrameIndex) -> bool {
+        let [old_state, new_state] = self.states_around_step(node, frame);
         let is_restart = !old_state.up || old_state.life != new_state.life;
-        let has_newer_config_entry = self
-            .latest_config(node, Index::MAX, time_point)
-            .is_some_and(|(index, _)| index > new_state.covered);
+        let has_newer_config_entry =
+            self.latest_config(node, Index::MAX, frame).is_some_and(|(index, _)| index > new_state.covered);
         if new_state.covered == 0 || has_newer_config_entry {
             return false;
         }
@@ -187,15 +183,12 @@ impl Explainer<'_> {
                 && (is_restart || old_state.covered != new_state.covered)
     }
 
-    /// Returns `node`'s state before and after the step that ended at `time_point`. The step may have begun
-    /// several time points earlier, because other nodes keep running while it waits for an fsync.
-    fn states_around_step(&self, node: NodeId, time_point: Moment) -> [NodeState; 2] {
-        let time_point_before_step = self
-            .recording
-            .step_event(node, time_point)
-            .map_or(time_point, |(pos, _)| self.recording.moment_before(pos));
-        [time_point_before_step, time_point]
-            .map(|state_time_point| self.recording.state(node, state_time_point))
+    /// Returns `node`'s state before and after the step that ended at `frame`. The step may have begun
+    /// several frames earlier, because other nodes keep running while it waits for an fsync.
+    fn states_around_step(&self, node: NodeId, frame: FrameIndex) -> [NodeState; 2] {
+        let frame_before_step =
+            self.recording.step_event(node, frame).map_or(frame, |(pos, _)| self.recording.frame_before(pos));
+        [frame_before_step, frame].map(|state_frame| self.recording.state(node, state_frame))
     }
 
     /// Returns the trace position at which `node`'s snapshot at `index` was originally taken. Follows

@@ -45,7 +45,7 @@ impl Explainer<'_> {
             }
             return;
         }
-        let state = recording.state(leader, recording.moment_before(request_pos));
+        let state = recording.state(leader, recording.frame_before(request_pos));
         let commit_index = state.commit_index;
         self.queue_explanation(ExplainTask::Election(leader, state.term));
         let request_text = format!(
@@ -104,7 +104,7 @@ impl Explainer<'_> {
     /// without having received a read index.
     fn describe_missing_read_index(&self, read_pos: usize, pos: usize) -> String {
         let (trace, Record { node, step, .. }) = (self.recording.trace(), *self.record_at(pos));
-        let state = self.recording.state(node, self.recording.moment_before(pos));
+        let state = self.recording.state(node, self.recording.frame_before(pos));
         let role_text =
             if state.members.learners & node.bit() == 0 { role_name(state.role) } else { "learner" };
         let Some((arrival_pos, event)) =
@@ -129,12 +129,11 @@ impl Explainer<'_> {
     /// Returns a clause, such as ` without confirming its leadership with a quorum`, that says why the
     /// leader's read index was stale.
     fn describe_stale_read_index(&self, request_pos: usize, reply_pos: usize, commit_index: Index) -> String {
-        let (leader, time_point) =
-            (self.record_at(request_pos).node, self.recording.moment_before(request_pos));
-        let state = self.recording.state(leader, time_point);
+        let (leader, frame) = (self.record_at(request_pos).node, self.recording.frame_before(request_pos));
+        let state = self.recording.state(leader, frame);
         if state.role != Role::Leader {
             format!(", as a {}", role_name(state.role))
-        } else if self.recording.term_at(leader, commit_index, time_point) != Some(state.term) {
+        } else if self.recording.term_at(leader, commit_index, frame) != Some(state.term) {
             format!(": when the request arrived, it had not committed any entry in term {}", state.term)
         } else if self.is_leadership_confirmed(request_pos, reply_pos) {
             String::new()

@@ -37,7 +37,7 @@ impl Explainer<'_> {
         }
         self.depends_on_clocks = true;
         let read_record = self.record_at(pos);
-        let term = self.recording.state(read_record.node, self.recording.moment_before(pos)).term;
+        let term = self.recording.state(read_record.node, self.recording.frame_before(pos)).term;
         self.add_line(
             Priority::SERVED_READ,
             pos,

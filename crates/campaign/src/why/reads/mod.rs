@@ -33,17 +33,16 @@ impl Explainer<'_> {
     /// Explains the reply to the read `command` that a node sent at trace position `pos`.
     pub(super) fn explain_read(&mut self, command: Command, pos: usize, reply: &Record) {
         let (recording, node, index) = (self.recording, reply.node, reply.event().log_index());
-        let time_point_before_read = recording.moment_before(pos);
-        let state = recording.state(node, time_point_before_read);
+        let frame_before_read = recording.frame_before(pos);
+        let state = recording.state(node, frame_before_read);
         let text =
             format!("{node} serves read {command}{} at index {index}", self.describe_operation(command));
         let read_pos = self.read_arrival_pos(command, pos);
         // A leader may commit the first entry of its term and serve the read in the same step, so check
         // commitIndex both before and after the step.
         let has_committed_in_term =
-            [time_point_before_read, recording.step_end(reply.step, node)].into_iter().any(|time_point| {
-                recording.term_at(node, recording.state(node, time_point).commit_index, time_point)
-                    == Some(state.term)
+            [frame_before_read, recording.step_end(reply.step, node)].into_iter().any(|frame| {
+                recording.term_at(node, recording.state(node, frame).commit_index, frame) == Some(state.term)
             });
         if state.role == Role::Leader {
             self.queue_explanation(ExplainTask::Election(node, state.term));
@@ -59,7 +58,7 @@ impl Explainer<'_> {
             self.blame_record(pos, self.read_rule_citation(), (LineTopic::Read, text));
         }
         let newer_leaders = self
-            .leaders_at(time_point_before_read)
+            .leaders_at(frame_before_read)
             .into_iter()
             .filter(|(other_node, term)| *other_node != node && *term > state.term);
         newer_leaders
@@ -79,22 +78,22 @@ impl Explainer<'_> {
 
     fn explain_leader_read(&mut self, command: Command, pos: usize, text: String) {
         let Record { node, step, .. } = *self.record_at(pos);
-        let time_point_before_read = self.recording.moment_before(pos);
-        let term = self.recording.state(node, time_point_before_read).term;
+        let frame_before_read = self.recording.frame_before(pos);
+        let term = self.recording.state(node, frame_before_read).term;
         let read_pos = self.read_arrival_pos(command, pos);
         if self.record_at(read_pos).step != step {
             self.add_line(Priority::READ_REQUEST, read_pos, "", format!("{node} receives read {command}"));
         }
-        self.configs_to_check.push((node, time_point_before_read));
+        self.configs_to_check.push((node, frame_before_read));
         let arrival_commit_index =
-            self.recording.state(node, self.recording.moment_before(read_pos)).commit_index;
+            self.recording.state(node, self.recording.frame_before(read_pos)).commit_index;
         let index = self.record_at(pos).event().log_index();
         if index < arrival_commit_index {
             let text =
                 format!("{text}, although its commitIndex was {arrival_commit_index} when the read arrived");
             return self.blame_record(pos, "thesis §6.4", (LineTopic::Read, text));
         }
-        if self.recording.term_at(node, index, time_point_before_read).unwrap_or(0) < term
+        if self.recording.term_at(node, index, frame_before_read).unwrap_or(0) < term
             && index < self.recording.state(node, self.recording.step_end(step, node)).commit_index
         {
             let text = format!("{text}, which precedes its first entry of term {term}");
@@ -134,7 +133,7 @@ impl Explainer<'_> {
         let node = self.record_at(pos).node;
         for LeadershipAck { peer, arrival_pos, .. } in self.leadership_acks(since_pos, pos) {
             let Some(send_pos) = self.recording.trace().send_pos(arrival_pos) else { continue };
-            let peer_term = self.recording.state(peer, self.recording.moment_before(send_pos)).term;
+            let peer_term = self.recording.state(peer, self.recording.frame_before(send_pos)).term;
             let event = self.recording.trace().step_start(self.record_at(send_pos).step);
             let is_direct_reply =
                 event.is_some_and(|(_, event)| event.peer == node && event.event().message().is_some());
@@ -152,20 +151,20 @@ impl Explainer<'_> {
 
     /// Returns the highest commitIndex that `node` had at any time before trace position `pos`.
     pub(super) fn highest_commit_index(&self, node: NodeId, pos: usize) -> Index {
-        let end_time_point = self.recording.moment_before(pos);
+        let end_frame = self.recording.frame_before(pos);
         let states = self
             .recording
             .history(node)
             .frames
             .iter()
-            .take_while(|(state_time_point, _)| *state_time_point <= end_time_point);
+            .take_while(|(state_frame, _)| *state_frame <= end_frame);
         states.map(|(_, state)| state.commit_index).max().unwrap_or(0)
     }
 
     /// Adds an explanation line if some followers, but fewer than a quorum, sent replies that could
     /// confirm the read or renew the lease.
     fn report_partial_quorum(&mut self, read_pos: usize, lease_renewal_pos: Option<usize>, pos: usize) {
-        let (node, time_point) = (self.record_at(pos).node, self.recording.moment_before(pos));
+        let (node, frame) = (self.record_at(pos).node, self.recording.frame_before(pos));
         let (min_request_step, since_when_text) = match (self.recording.leases(), lease_renewal_pos) {
             (LeaseStatus::Off, _) => (self.record_at(read_pos).step, "since the read arrived".to_owned()),
             (_, Some(send_pos)) => {
@@ -178,7 +177,7 @@ impl Explainer<'_> {
             reply.request_pos.is_some_and(|send_pos| self.record_at(send_pos).step >= min_request_step)
         });
         let responder_mask = replies.iter().fold(node.bit(), |node_mask, reply| node_mask | reply.peer.bit());
-        let members = self.config_for_counting_quorum(QuorumKind::Read, node, time_point, responder_mask);
+        let members = self.config_for_counting_quorum(QuorumKind::Read, node, frame, responder_mask);
         // If the system has a dedicated message for quorum checks, the leader probably counts only replies
         // to that message, so prefer those to AppendEntries replies.
         let reply_kind = |reply: &LeadershipAck| self.record_at(reply.arrival_pos).what;
@@ -208,7 +207,7 @@ impl Explainer<'_> {
             last_reply.peer,
             format_nodes(responder_mask & !node.bit()),
             format_quorum_shortfall(members, responder_mask),
-            self.describe_config(node, members, time_point)
+            self.describe_config(node, members, frame)
         );
         self.add_line(
             Priority::PARTIAL_READ_QUORUM,
@@ -223,7 +222,7 @@ impl Explainer<'_> {
     /// oldest request that this quorum answered.
     fn report_last_quorum_contact(&mut self, pos: usize, read_pos: usize) -> Option<usize> {
         let node = self.record_at(pos).node;
-        let members = self.recording.state(node, self.recording.moment_before(pos)).members;
+        let members = self.recording.state(node, self.recording.frame_before(pos)).members;
         let mut responder_mask = node.bit();
         let mut replies = self.leadership_acks(0, pos);
         if let Some(&LeadershipAck { peer, request_pos: Some(send_pos), arrival_pos }) = replies.last()
@@ -301,7 +300,7 @@ impl Explainer<'_> {
     /// and `pos`. The leader is the node of the record at `pos`.
     fn leadership_acks(&self, since_pos: usize, pos: usize) -> Vec<LeadershipAck> {
         let (trace, node) = (self.recording.trace(), self.record_at(pos).node);
-        let term = self.recording.state(node, self.recording.moment_before(pos)).term;
+        let term = self.recording.state(node, self.recording.frame_before(pos)).term;
         let is_forwarded_read = |record: &Record| {
             message_name(record).contains("Read")
                 && trace

@@ -33,7 +33,7 @@ impl Explainer<'_> {
             "",
             (LineTopic::StepStart, format!("{node} receives read {read_request}")),
         );
-        let is_leader = self.recording.state(node, self.recording.moment_before(pos)).role == Role::Leader;
+        let is_leader = self.recording.state(node, self.recording.frame_before(pos)).role == Role::Leader;
         let step = self.record_at(pos).step;
         if is_leader
             && self.recording.trace().step_records(step).any(|(_, record)| record.what == RecordKind::Refused)
@@ -97,7 +97,7 @@ impl Explainer<'_> {
             if let Some(quorum_check_pos) = self.pending_quorum_check_pos(arrival_pos) {
                 return self.check_quorum_check_retry(quorum_check_pos, arrival_pos, read_text);
             }
-            let members = self.recording.state(node, self.recording.moment_before(arrival_pos)).members;
+            let members = self.recording.state(node, self.recording.frame_before(arrival_pos)).members;
             let text = match self.is_quorum(QuorumKind::Commit, members, node.bit()) {
                 true => format!("{node} is a quorum by itself, but never answers {read_text}"),
                 false => format!("{node} starts no quorum check for {read_text} and never answers it"),
@@ -111,7 +111,7 @@ impl Explainer<'_> {
     /// quorum check ends.
     fn pending_quorum_check_pos(&self, arrival_pos: usize) -> Option<usize> {
         let node = self.record_at(arrival_pos).node;
-        let state = self.recording.state(node, self.recording.moment_before(arrival_pos));
+        let state = self.recording.state(node, self.recording.frame_before(arrival_pos));
         let node_records = |from_pos| {
             let records = self.records(from_pos, arrival_pos);
             records.filter(move |(_, other_record)| {

@@ -6,7 +6,7 @@
 //! nothing else in the step can explain a mismatch between these logs. If the sender's log is
 //! unknown, no violation is reported.
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{
     format_entry, format_entry_range, format_entry_with_command, format_optional_entry,
@@ -28,12 +28,12 @@ pub(in crate::why) struct ReceivedAppend {
     pub(in crate::why) prev_index: Index,
     /// The index of the last entry in the message.
     pub(in crate::why) last_index: Index,
-    /// The time point at which the leader finished the step that sent the message.
-    pub(in crate::why) send_time_point: Moment,
-    /// The time point at which the receiver finished handling the message.
-    pub(in crate::why) step_end_time_point: Moment,
-    /// The time point of the last cluster state that was recorded before the message arrived.
-    pub(in crate::why) time_point_before_arrival: Moment,
+    /// The frame at which the leader finished the step that sent the message.
+    pub(in crate::why) send_frame: FrameIndex,
+    /// The frame at which the receiver finished handling the message.
+    pub(in crate::why) step_end_frame: FrameIndex,
+    /// The frame of the last cluster state that was recorded before the message arrived.
+    pub(in crate::why) frame_before_arrival: FrameIndex,
     /// The trace position at which the message was sent.
     send_pos: usize,
     /// The trace position at which the message arrived.
@@ -98,9 +98,9 @@ impl Explainer<'_> {
             term: Term::from(record.term),
             prev_index: message.prev_index()?,
             last_index: message.last_index()?,
-            send_time_point: self.recording.step_end(trace.records()[send_pos].step, record.peer),
-            step_end_time_point: self.recording.step_end(record.step, record.node),
-            time_point_before_arrival: self.recording.moment_before(pos),
+            send_frame: self.recording.step_end(trace.records()[send_pos].step, record.peer),
+            step_end_frame: self.recording.step_end(record.step, record.node),
+            frame_before_arrival: self.recording.frame_before(pos),
             send_pos,
             arrival_pos: pos,
             reply: reply.and_then(|(_, reply_record)| {
@@ -119,19 +119,16 @@ impl Explainer<'_> {
         };
         match faulty_party {
             FaultyParty::Sender => self.blame_record(append.send_pos, paper_section, text),
-            FaultyParty::Receiver => self.blame_step(
-                append.node,
-                append.step_end_time_point,
-                paper_section,
-                (LineTopic::Log, text),
-            ),
+            FaultyParty::Receiver => {
+                self.blame_step(append.node, append.step_end_frame, paper_section, (LineTopic::Log, text))
+            }
             FaultyParty::ReceiverUnlessMisled { decision } => {
                 self.blame_response(append.arrival_pos, paper_section, &decision, (LineTopic::Log, text))
             }
             FaultyParty::SenderOrReceiver => self.add_step_line(
                 Priority::UNATTRIBUTED_VIOLATION,
                 append.node,
-                append.step_end_time_point,
+                append.step_end_frame,
                 paper_section,
                 (LineTopic::Log, text),
             ),
@@ -139,17 +136,17 @@ impl Explainer<'_> {
         true
     }
 
-    /// Checks each AppendEntries that `node` handled between two time points and whose last index is at
+    /// Checks each AppendEntries that `node` handled between two frames and whose last index is at
     /// least `index`. Adds the first rule violation to the explanation, and returns true if there is
     /// one.
     pub(in crate::why) fn check_appends_between(
         &mut self,
         node: NodeId,
         index: Index,
-        (from_time_point, to_time_point): (Moment, Moment),
+        (from_frame, to_frame): (FrameIndex, FrameIndex),
     ) -> bool {
-        for time_point in from_time_point..=to_time_point {
-            let Some((pos, record)) = self.recording.step_event(node, time_point) else { continue };
+        for frame in from_frame..=to_frame {
+            let Some((pos, record)) = self.recording.step_event(node, frame) else { continue };
             if self.fields.read(record).covers(index)
                 && let Some(append) = self.append_received_at(pos)
                 && self.check_append_rules(&append)
@@ -198,7 +195,7 @@ impl Explainer<'_> {
             return;
         };
         // A node may write the entries that it already has again, together with the new ones.
-        let old_last_index = self.recording.state(node, append.time_point_before_arrival).last_index;
+        let old_last_index = self.recording.state(node, append.frame_before_arrival).last_index;
         if last > last_index.max(old_last_index) {
             let text = format!(
                 "{node} writes {} on {}, which ends at index {last_index}",
@@ -218,18 +215,18 @@ impl Explainer<'_> {
     }
 
     fn find_append_violation(&self, append: &ReceivedAppend) -> Option<RuleViolation> {
-        let ReceivedAppend { node, leader, term, step_end_time_point: time_point, .. } = *append;
-        let state_before = self.recording.state(node, append.time_point_before_arrival);
-        let state_after = self.recording.state(node, time_point);
+        let ReceivedAppend { node, leader, term, step_end_frame: frame, .. } = *append;
+        let state_before = self.recording.state(node, append.frame_before_arrival);
+        let state_after = self.recording.state(node, frame);
         let step = self.recording.trace().records()[append.arrival_pos].step;
         // If the node crashed in the middle of the step, no state after the step was recorded, so the rules
         // cannot be checked.
-        if self.recording.moments()[time_point].ended != Some((step, node)) {
+        if self.recording.frames()[frame].ended != Some((step, node)) {
             return None;
         }
         let is_accepted = append.reply.is_some_and(|(is_accepted, _)| is_accepted);
         let changed_log_or_commit =
-            self.has_log_change(node, time_point) || state_after.commit_index > state_before.commit_index;
+            self.has_log_change(node, frame) || state_after.commit_index > state_before.commit_index;
         if state_before.term > term {
             let text = format!(
                 "{node} accepts {}, although it is in term {}",
@@ -238,7 +235,7 @@ impl Explainer<'_> {
             );
             return (is_accepted || changed_log_or_commit).then(|| RuleViolation::by_receiver("§5.1", text));
         }
-        if !self.recording.state(leader, append.send_time_point).up {
+        if !self.recording.state(leader, append.send_frame).up {
             return None;
         }
         if state_before.role == Role::Leader && state_before.term == term {
@@ -263,10 +260,10 @@ impl Explainer<'_> {
         }
     }
 
-    /// Returns true if `node`'s in-memory log changed in the step that ended at `time_point`.
-    fn has_log_change(&self, node: NodeId, time_point: Moment) -> bool {
+    /// Returns true if `node`'s in-memory log changed in the step that ended at `frame`.
+    fn has_log_change(&self, node: NodeId, frame: FrameIndex) -> bool {
         let log_changes = &self.recording.history(node).memory.changes;
-        log_changes.binary_search_by_key(&time_point, |log_change| log_change.moment).is_ok()
+        log_changes.binary_search_by_key(&frame, |log_change| log_change.frame).is_ok()
     }
 
     /// Returns a violation if the node rejected entries that it should have accepted.
@@ -276,17 +273,17 @@ impl Explainer<'_> {
             leader,
             term,
             prev_index,
-            send_time_point,
-            step_end_time_point: time_point,
-            time_point_before_arrival,
+            send_frame,
+            step_end_frame: frame,
+            frame_before_arrival,
             ..
         } = *append;
         let local_term =
-            self.recording.entry(node, prev_index, time_point_before_arrival).map(|log_entry| log_entry.term);
+            self.recording.entry(node, prev_index, frame_before_arrival).map(|log_entry| log_entry.term);
         let leader_term =
-            self.recording.entry(leader, prev_index, send_time_point).map(|log_entry| log_entry.term);
+            self.recording.entry(leader, prev_index, send_frame).map(|log_entry| log_entry.term);
         let log_matches = prev_index == 0 || local_term.is_some() && local_term == leader_term;
-        let role = self.recording.state(node, time_point).role;
+        let role = self.recording.state(node, frame).role;
         let decision = format!("{node} rejects {}", self.describe_append(append));
         let text = match role {
             Role::Candidate => format!("{decision} and remains a candidate in the same term"),
@@ -295,7 +292,7 @@ impl Explainer<'_> {
             }
         };
         let paper_section = if role == Role::Candidate { "§5.2" } else { "§5.3" };
-        (log_matches && self.recording.state(node, time_point).term == term).then(|| {
+        (log_matches && self.recording.state(node, frame).term == term).then(|| {
             RuleViolation::by_receiver(paper_section, text).unless_misled(role != Role::Candidate, decision)
         })
     }
@@ -303,11 +300,10 @@ impl Explainer<'_> {
     /// Returns a violation if the node accepted entries although its entry at prevLogIndex differs from
     /// the leader's.
     fn check_prev_entry(&self, append: &ReceivedAppend) -> Option<RuleViolation> {
-        let ReceivedAppend { node, leader, prev_index, send_time_point, time_point_before_arrival, .. } =
-            *append;
-        let local_entry = self.recording.entry(node, prev_index, time_point_before_arrival);
-        let leader_entry = self.recording.entry(leader, prev_index, send_time_point)?;
-        let in_snapshot = prev_index <= self.recording.state(node, time_point_before_arrival).covered;
+        let ReceivedAppend { node, leader, prev_index, send_frame, frame_before_arrival, .. } = *append;
+        let local_entry = self.recording.entry(node, prev_index, frame_before_arrival);
+        let leader_entry = self.recording.entry(leader, prev_index, send_frame)?;
+        let in_snapshot = prev_index <= self.recording.state(node, frame_before_arrival).covered;
         let prev_entry_matches =
             in_snapshot || local_entry.is_some_and(|local_entry| local_entry.term == leader_entry.term);
         (prev_index > 0 && !prev_entry_matches).then(|| {
@@ -325,17 +321,11 @@ impl Explainer<'_> {
     /// AppendEntries to its previous log.
     fn check_resulting_log(&self, append: &ReceivedAppend) -> Option<RuleViolation> {
         let ReceivedAppend {
-            node,
-            leader,
-            prev_index,
-            last_index,
-            send_time_point,
-            step_end_time_point: time_point,
-            ..
+            node, leader, prev_index, last_index, send_frame, step_end_frame: frame, ..
         } = *append;
-        let (before_step, after_step) = (append.time_point_before_arrival, time_point);
-        let local_entry = |index, time_point| self.recording.entry(node, index, time_point);
-        let leader_entry = |index| self.recording.entry(leader, index, send_time_point);
+        let (before_step, after_step) = (append.frame_before_arrival, frame);
+        let local_entry = |index, frame| self.recording.entry(node, index, frame);
+        let leader_entry = |index| self.recording.entry(leader, index, send_frame);
         let local_and_leader_terms = |index| {
             (
                 local_entry(index, before_step).map(|log_entry| log_entry.term),
@@ -388,32 +378,22 @@ impl Explainer<'_> {
     /// Returns a violation if the receiver acknowledged an index beyond the last entry in the message,
     /// and its log differs from the leader's in that extra range.
     fn check_acked_index(&self, append: &ReceivedAppend) -> Option<RuleViolation> {
-        let ReceivedAppend {
-            node,
-            leader,
-            last_index,
-            send_time_point,
-            step_end_time_point: time_point,
-            reply,
-            ..
-        } = *append;
+        let ReceivedAppend { node, leader, last_index, send_frame, step_end_frame: frame, reply, .. } =
+            *append;
         let (true, Some(acked_index)) = reply? else { return None };
         let differs_from_leader = |i: &Index| {
-            let entries_differ = self.recording.entry(node, *i, time_point)
-                != self.recording.entry(leader, *i, send_time_point);
+            let entries_differ =
+                self.recording.entry(node, *i, frame) != self.recording.entry(leader, *i, send_frame);
             entries_differ
-                && !self.is_entry_unrecorded(node, *i, time_point)
-                && !self.is_entry_unrecorded(leader, *i, send_time_point)
+                && !self.is_entry_unrecorded(node, *i, frame)
+                && !self.is_entry_unrecorded(leader, *i, send_frame)
         };
         let mismatch_index = (last_index + 1..=acked_index).find(differs_from_leader)?;
         let text = format!(
             "{node} acks index {acked_index} in reply to {}; it has {} where {leader} has {}",
             self.describe_append(append),
-            format_optional_entry(mismatch_index, self.recording.entry(node, mismatch_index, time_point)),
-            format_optional_entry(
-                mismatch_index,
-                self.recording.entry(leader, mismatch_index, send_time_point)
-            )
+            format_optional_entry(mismatch_index, self.recording.entry(node, mismatch_index, frame)),
+            format_optional_entry(mismatch_index, self.recording.entry(leader, mismatch_index, send_frame))
         );
         Some(RuleViolation::by_receiver("figure 2", text))
     }
@@ -421,9 +401,9 @@ impl Explainer<'_> {
     /// Returns true if `node`'s log extends to `index`, but the contents of that entry are unknown.
     /// Logs are recorded between steps, so this happens when one step both appends and compacts the
     /// entry.
-    pub(in crate::why) fn is_entry_unrecorded(&self, node: NodeId, index: Index, time_point: Moment) -> bool {
-        index <= self.recording.state(node, time_point).last_index
-            && self.recording.entry(node, index, time_point).is_none()
+    pub(in crate::why) fn is_entry_unrecorded(&self, node: NodeId, index: Index, frame: FrameIndex) -> bool {
+        index <= self.recording.state(node, frame).last_index
+            && self.recording.entry(node, index, frame).is_none()
     }
 
     /// Finds the broken rule, if any, when the receiver's entry at `index` after the step differs from
@@ -480,8 +460,8 @@ impl Explainer<'_> {
 
     /// Returns true if the receiver, and not the message, must have put `stored_entry` at `index`.
     fn has_altered_entry(&self, append: &ReceivedAppend, index: Index, stored_entry: Entry) -> bool {
-        let [old_end, new_end] = [append.time_point_before_arrival, append.step_end_time_point]
-            .map(|time_point| self.recording.state(append.node, time_point).last_index);
+        let [old_end, new_end] = [append.frame_before_arrival, append.step_end_frame]
+            .map(|frame| self.recording.state(append.node, frame).last_index);
         let sent_entries =
             self.recording.content(append.arrival_pos).and_then(|content| content.carries.as_ref());
         // No contents of the message explain a log that has grown beyond its last entry.
@@ -543,12 +523,12 @@ impl Explainer<'_> {
         index: Index,
         stored_entry: Entry,
     ) -> Option<RuleViolation> {
-        let ReceivedAppend { node, leader, prev_index, last_index, send_time_point, .. } = *append;
+        let ReceivedAppend { node, leader, prev_index, last_index, send_frame, .. } = *append;
         let leader_index = (prev_index + 1..=last_index)
-            .find(|i| self.recording.entry(leader, *i, send_time_point) == Some(stored_entry))?;
+            .find(|i| self.recording.entry(leader, *i, send_frame) == Some(stored_entry))?;
         let already_had_entry =
-            self.recording.entry(node, leader_index, append.time_point_before_arrival) == Some(stored_entry);
-        let snapshot_index = self.recording.state(node, append.time_point_before_arrival).covered;
+            self.recording.entry(node, leader_index, append.frame_before_arrival) == Some(stored_entry);
+        let snapshot_index = self.recording.state(node, append.frame_before_arrival).covered;
         let duplicate_entry_text = match already_had_entry {
             _ if leader_index <= snapshot_index => {
                 format!(", although its snapshot at index {snapshot_index} covers it")

@@ -2,7 +2,7 @@
 //! entry only if the entry conflicts with one from the leader. A crash may remove an entry only if
 //! the entry was not yet durable.
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_entry, format_optional_entry};
 use crate::why::priority::Priority;
@@ -12,76 +12,63 @@ use whitewater_sim::trace::{DiskState, RecordKind};
 
 impl Explainer<'_> {
     /// Explains how `node` lost an entry at `index`. If the violation is about an entry at that index,
-    /// follows that entry. Otherwise follows the entry that the node held there at `start_time_point`.
+    /// follows that entry. Otherwise follows the entry that the node held there at `start_frame`.
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these events may remove entries")]
-    pub(in crate::why) fn explain_lost_entry(
-        &mut self,
-        node: NodeId,
-        index: Index,
-        start_time_point: Moment,
-    ) {
+    pub(in crate::why) fn explain_lost_entry(&mut self, node: NodeId, index: Index, start_frame: FrameIndex) {
         let recording = self.recording;
         let investigated_entry = self
             .disputed_entry
             .filter(|(investigated_index, _)| *investigated_index == index)
             .map(|(_, entry)| entry);
-        let entry = recording.entry(node, index, start_time_point);
+        let entry = recording.entry(node, index, start_frame);
         let Some(entry) = investigated_entry.or(entry) else { return };
         let memory_log = &recording.history(node).memory;
-        let Some(start_time_point) = self.first_time_point_with_entry(node, index, entry, start_time_point)
-        else {
+        let Some(start_frame) = self.first_frame_with_entry(node, index, entry, start_frame) else {
             return;
         };
-        let Some(time_point) = memory_log.lost_at(index, entry, start_time_point) else { return };
-        if !recording.state(node, time_point).up {
-            return self.explain_entry_lost_in_crash(node, index, entry, time_point);
+        let Some(frame) = memory_log.lost_at(index, entry, start_frame) else { return };
+        if !recording.state(node, frame).up {
+            return self.explain_entry_lost_in_crash(node, index, entry, frame);
         }
-        let Some((pos, event)) = recording.step_event(node, time_point) else { return };
+        let Some((pos, event)) = recording.step_event(node, frame) else { return };
         match event.what {
             RecordKind::Received(Kind::AppendEntries) => {
-                self.explain_overwrite(node, index, entry, time_point, pos)
+                self.explain_overwrite(node, index, entry, frame, pos)
             }
             RecordKind::Received(Kind::InstallSnapshot) => {
-                self.explain_snapshot_truncation(node, index, entry, time_point, pos)
+                self.explain_snapshot_truncation(node, index, entry, frame, pos)
             }
-            RecordKind::Started => self.explain_entry_lost_in_crash(node, index, entry, time_point),
-            _ => self.blame_unrequested_truncation(node, index, entry, time_point),
+            RecordKind::Started => self.explain_entry_lost_in_crash(node, index, entry, frame),
+            _ => self.blame_unrequested_truncation(node, index, entry, frame),
         }
     }
 
-    /// Returns the first time point, at or after `start_time_point`, at which `node` held `entry` at `index`.
-    fn first_time_point_with_entry(
+    /// Returns the first frame, at or after `start_frame`, at which `node` held `entry` at `index`.
+    fn first_frame_with_entry(
         &self,
         node: NodeId,
         index: Index,
         entry: Entry,
-        start_time_point: Moment,
-    ) -> Option<Moment> {
+        start_frame: FrameIndex,
+    ) -> Option<FrameIndex> {
         let memory_log = &self.recording.history(node).memory;
-        if memory_log.entry(index, start_time_point) == Some(entry) {
-            return Some(start_time_point);
+        if memory_log.entry(index, start_frame) == Some(entry) {
+            return Some(start_frame);
         }
         let entry_writes = memory_log
             .changes
             .iter()
-            .filter(|log_change| log_change.moment > start_time_point && log_change.from <= index);
+            .filter(|log_change| log_change.frame > start_frame && log_change.from <= index);
         let mut entry_writes = entry_writes
             .filter(|log_change| log_change.entries.get((index - log_change.from) as usize) == Some(&entry));
-        entry_writes.next().map(|log_change| log_change.moment)
+        entry_writes.next().map(|log_change| log_change.frame)
     }
 
     /// Explains an entry that was removed by a leader's AppendEntries.
-    fn explain_overwrite(
-        &mut self,
-        node: NodeId,
-        index: Index,
-        entry: Entry,
-        time_point: Moment,
-        pos: usize,
-    ) {
-        let Some((leader, send_time_point)) = self.sender_and_send_time_point(pos) else { return };
+    fn explain_overwrite(&mut self, node: NodeId, index: Index, entry: Entry, frame: FrameIndex, pos: usize) {
+        let Some((leader, send_frame)) = self.sender_and_send_frame(pos) else { return };
         let term = Term::from(self.record_at(pos).term);
-        let state_before = self.recording.state(node, time_point.saturating_sub(1));
+        let state_before = self.recording.state(node, frame.saturating_sub(1));
         if state_before.role == Role::Leader && state_before.term == term {
             let text = (
                 LineTopic::Log,
@@ -90,12 +77,12 @@ impl Explainer<'_> {
                     format_entry(index, entry)
                 ),
             );
-            return self.blame_step(node, time_point, "§5.3", text);
+            return self.blame_step(node, frame, "§5.3", text);
         }
         if let Some(append) = self.append_received_at(pos) {
             self.check_append_rules(&append);
         }
-        let text = match self.recording.entry(node, index, time_point) {
+        let text = match self.recording.entry(node, index, frame) {
             Some(new_entry) => {
                 format!(
                     "{node} replaces {} with {leader}'s entry from term {}",
@@ -103,50 +90,45 @@ impl Explainer<'_> {
                     new_entry.term
                 )
             }
-            None => format!(
-                "{node} deletes {}{}",
-                format_entry(index, entry),
-                self.describe_trigger(node, time_point)
-            ),
+            None => {
+                format!("{node} deletes {}{}", format_entry(index, entry), self.describe_trigger(node, frame))
+            }
         };
-        self.add_step_line(Priority::LOST_ENTRY, node, time_point, "§5.3", (LineTopic::Log, text));
+        self.add_step_line(Priority::LOST_ENTRY, node, frame, "§5.3", (LineTopic::Log, text));
         self.queue_explanation(ExplainTask::Election(leader, term));
-        self.queue_explanation(ExplainTask::EntryOrigin(leader, index, send_time_point));
+        self.queue_explanation(ExplainTask::EntryOrigin(leader, index, send_frame));
     }
 
     /// Explains an entry lost in a crash. After a restart, a node has only what was on its disk.
-    fn explain_entry_lost_in_crash(&mut self, node: NodeId, index: Index, entry: Entry, time_point: Moment) {
+    fn explain_entry_lost_in_crash(&mut self, node: NodeId, index: Index, entry: Entry, frame: FrameIndex) {
         let recording = self.recording;
         // The recovered log is recorded only when the startup step ends, which may be later than the
         // restart if the step waits for an fsync.
-        let restart_time_point = recording.history(node).first_moment_where(time_point, |state| state.up);
-        let restart_time_point = restart_time_point.map(|start_time_point| {
-            start_time_point.max(recording.step_end(recording.location(node, start_time_point).step, node))
+        let restart_frame = recording.history(node).first_frame_where(frame, |state| state.up);
+        let restart_frame = restart_frame.map(|start_frame| {
+            start_frame.max(recording.step_end(recording.location(node, start_frame).step, node))
         });
-        let recovery_time_point = restart_time_point.unwrap_or(recording.moments().len().saturating_sub(1));
-        if restart_time_point
-            .is_some_and(|start_time_point| recording.entry(node, index, start_time_point) == Some(entry))
-        {
-            return self.queue_explanation(ExplainTask::EntryLoss(node, index, recovery_time_point));
+        let recovery_frame = restart_frame.unwrap_or(recording.frames().len().saturating_sub(1));
+        if restart_frame.is_some_and(|start_frame| recording.entry(node, index, start_frame) == Some(entry)) {
+            return self.queue_explanation(ExplainTask::EntryLoss(node, index, recovery_frame));
         }
         let entry_text = format_entry(index, entry);
         let wipe_kind = RecordKind::Disk(DiskState::Wiped);
-        let end_pos = recording.trace_len(recovery_time_point);
+        let end_pos = recording.trace_len(recovery_frame);
         let wipe_record = self
-            .records(recording.trace_len(time_point.saturating_sub(1)), end_pos)
+            .records(recording.trace_len(frame.saturating_sub(1)), end_pos)
             .find(|(_, record)| record.node == node && record.what == wipe_kind);
-        let stored_before_crash = recording.stored_entry(node, index, time_point.saturating_sub(1));
+        let stored_before_crash = recording.stored_entry(node, index, frame.saturating_sub(1));
         if let Some((pos, _)) = wipe_record {
             self.report_disk_wipe(node, pos, end_pos, &entry_text);
-        } else if recording.stored_entry(node, index, recovery_time_point) == Some(entry) {
-            if let Some(start_time_point) = restart_time_point
-                .filter(|start_time_point| recording.step_event(node, *start_time_point).is_some())
+        } else if recording.stored_entry(node, index, recovery_frame) == Some(entry) {
+            if let Some(start_frame) =
+                restart_frame.filter(|start_frame| recording.step_event(node, *start_frame).is_some())
             {
-                let recovered_text =
-                    format_optional_entry(index, recording.entry(node, index, start_time_point));
+                let recovered_text = format_optional_entry(index, recording.entry(node, index, start_frame));
                 self.blame_step(
                     node,
-                    start_time_point,
+                    start_frame,
                     "figure 2",
                     (
                         LineTopic::StepStart,
@@ -155,7 +137,7 @@ impl Explainer<'_> {
                 );
             }
         } else if let Some(crash_pos) =
-            self.last_record_pos(node, RecordKind::Crashed, 0, recording.trace_len(time_point))
+            self.last_record_pos(node, RecordKind::Crashed, 0, recording.trace_len(frame))
         {
             if stored_before_crash == Some(entry) {
                 let text = format!(
@@ -175,8 +157,8 @@ impl Explainer<'_> {
 
     /// Blames a node that deleted a log entry without an AppendEntries or InstallSnapshot telling it
     /// to.
-    fn blame_unrequested_truncation(&mut self, node: NodeId, index: Index, entry: Entry, time_point: Moment) {
-        let state = self.recording.state(node, time_point.saturating_sub(1));
+    fn blame_unrequested_truncation(&mut self, node: NodeId, index: Index, entry: Entry, frame: FrameIndex) {
+        let state = self.recording.state(node, frame.saturating_sub(1));
         let role_clause = if state.role == Role::Leader { " while leader" } else { "" };
         // A follower may drop a conflicting entry in memory, and save that only with its next write.
         let may_be_late_write =
@@ -192,9 +174,9 @@ impl Explainer<'_> {
             format!(
                 "{node} deletes {} from its own log{role_clause}{}{remedy}",
                 format_entry(index, entry),
-                self.describe_trigger(node, time_point)
+                self.describe_trigger(node, frame)
             ),
         );
-        self.blame_step(node, time_point, "§5.3", text);
+        self.blame_step(node, frame, "§5.3", text);
     }
 }

@@ -1,6 +1,6 @@
 //! Explains why a leader wrongly believes that a follower holds entries that the follower lacks.
 
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, is_sent};
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::priority::Priority;
@@ -14,17 +14,17 @@ impl Explainer<'_> {
     /// held, blames the step that set the matchIndex and returns true.
     pub(in crate::why) fn check_unacked_match_index(&mut self, leader: NodeId, peer: NodeId) -> bool {
         let recording = self.recording;
-        let Some((time_point, index)) = recording.last_match_index(leader, peer) else { return false };
-        let Some((pos, event)) = recording.step_event(leader, time_point) else { return false };
+        let Some((frame, index)) = recording.last_match_index(leader, peer) else { return false };
+        let Some((pos, event)) = recording.step_event(leader, frame) else { return false };
         let peer_held_index =
-            recording.history(peer).first_moment_where(0, |state| state.last_index >= index).is_some();
+            recording.history(peer).first_frame_where(0, |state| state.last_index >= index).is_some();
         if peer_held_index || !self.are_acks_observable() || self.last_ack_pos(leader, peer, index).is_some()
         {
             return false;
         }
         let text = format!(
             "{leader} advances matchIndex for {peer} to {index}{}, although {peer} has not acked that index",
-            self.describe_trigger(leader, time_point)
+            self.describe_trigger(leader, frame)
         );
         self.blame_record(pos, "§5.3", text);
         let sends_to_peer = recording
@@ -50,10 +50,10 @@ impl Explainer<'_> {
     /// If a committed configuration entry had removed `node` from the cluster before the node's disk
     /// was wiped, returns another node that holds the entry, and the entry's index.
     fn find_removal_before_wipe(&self, node: NodeId, wipe_pos: usize) -> Option<(NodeId, Index)> {
-        let time_point = self.recording.moment_before(wipe_pos);
-        let commit_index_of = |log_owner| self.recording.state(log_owner, time_point).commit_index;
+        let frame = self.recording.frame_before(wipe_pos);
+        let commit_index_of = |log_owner| self.recording.state(log_owner, frame).commit_index;
         let log_owner = self.node_ids().max_by_key(|log_owner| commit_index_of(*log_owner))?;
-        let configs_newest_first = self.config_entries(log_owner, time_point).into_iter().rev();
+        let configs_newest_first = self.config_entries(log_owner, frame).into_iter().rev();
         let (index, _) = configs_newest_first.take_while(|(_, members)| !is_member(*members, node)).last()?;
         (index <= commit_index_of(log_owner)).then_some((log_owner, index))
     }
@@ -65,12 +65,12 @@ impl Explainer<'_> {
         let Some((log_owner, removal_index)) = self.find_removal_before_wipe(node, wipe_pos) else {
             return false;
         };
-        self.add_config_append_line(log_owner, removal_index, self.recording.moment_before(wipe_pos));
+        self.add_config_append_line(log_owner, removal_index, self.recording.frame_before(wipe_pos));
         let text = format!("{node}'s disk is replaced with an empty one while it is not a member");
         self.add_line(Priority::LOST_NODE_STATE, wipe_pos, "", (LineTopic::Crash, text));
-        let last_time_point = self.recording.moments().len() - 1;
+        let last_frame = self.recording.frames().len() - 1;
         let rejoin_entry = self.node_ids().find_map(|log_owner| {
-            let mut configs = self.config_entries(log_owner, last_time_point).into_iter();
+            let mut configs = self.config_entries(log_owner, last_frame).into_iter();
             Some((
                 log_owner,
                 configs.find(|(index, members)| *index > removal_index && is_member(*members, node))?.0,
@@ -78,7 +78,7 @@ impl Explainer<'_> {
         });
         rejoin_entry
             .into_iter()
-            .for_each(|(log_owner, index)| self.add_config_append_line(log_owner, index, last_time_point));
+            .for_each(|(log_owner, index)| self.add_config_append_line(log_owner, index, last_frame));
         true
     }
 
@@ -89,7 +89,7 @@ impl Explainer<'_> {
         leader: NodeId,
         peer: NodeId,
         index: Index,
-        last_time_point: Moment,
+        last_frame: FrameIndex,
     ) {
         let recording = self.recording;
         let Some(ack_pos) = self.last_ack_pos(leader, peer, index) else { return };
@@ -98,20 +98,19 @@ impl Explainer<'_> {
         let Some(wipe_pos) = wipe_pos.filter(|wipe_pos| self.report_replaced_disk(peer, *wipe_pos)) else {
             return;
         };
-        let member_since = recording.history(leader).state_matches_since(last_time_point, |state| {
+        let member_since = recording.history(leader).state_matches_since(last_frame, |state| {
             state.role == Role::Leader && is_member(state.members, peer)
         });
-        let rejoin_time_point = member_since.and_then(|member_since| {
-            self.step_end_time_points(leader).find(|time_point| *time_point >= member_since)
-        });
-        let Some(rejoin_time_point) =
-            rejoin_time_point.filter(|rejoin_time_point| recording.trace_len(*rejoin_time_point) > wipe_pos)
+        let rejoin_frame = member_since
+            .and_then(|member_since| self.step_end_frames(leader).find(|frame| *frame >= member_since));
+        let Some(rejoin_frame) =
+            rejoin_frame.filter(|rejoin_frame| recording.trace_len(*rejoin_frame) > wipe_pos)
         else {
             return;
         };
-        if ack_pos < recording.trace_len(rejoin_time_point) {
+        if ack_pos < recording.trace_len(rejoin_frame) {
             let text = format!("{leader} adds {peer} again, but still relies on an ack from its old disk");
-            self.blame_step(leader, rejoin_time_point, "§5.3", text);
+            self.blame_step(leader, rejoin_frame, "§5.3", text);
         } else {
             let text = format!(
                 "{leader} receives {peer}'s {}, sent before its disk was replaced",

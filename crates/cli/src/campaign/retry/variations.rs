@@ -39,7 +39,7 @@ pub(crate) fn vary_plan(recorded_plan: &Plan, variation_index: u64) -> Plan {
     if cycle_number % 4 >= 2 {
         plan.timeline
             .iter_mut()
-            .for_each(|timeline_entry| vary_trigger_count(&mut timeline_entry.act, &mut rng));
+            .for_each(|timeline_entry| vary_trigger_count(&mut timeline_entry.action, &mut rng));
         if let Distribution::Constant(latency) = plan.network.all.latency {
             plan.network.all.latency =
                 Distribution::uniform(scale_by_percent(latency, 75), scale_by_percent(latency, 125));
@@ -52,9 +52,9 @@ pub(crate) fn vary_plan(recorded_plan: &Plan, variation_index: u64) -> Plan {
 fn rescale_timeline(plan: &mut Plan, mut rescale: impl FnMut(Nanos) -> Nanos) {
     let mut times = vec![&mut plan.run_for];
     for timeline_entry in &mut plan.timeline {
-        timeline_entry.lasts =
-            timeline_entry.lasts.map(|duration| rescale(duration).max(duration.min(MILLION)));
-        match &mut timeline_entry.due {
+        timeline_entry.duration =
+            timeline_entry.duration.map(|duration| rescale(duration).max(duration.min(MILLION)));
+        match &mut timeline_entry.trigger {
             Trigger::At(time) => times.push(time),
             Trigger::When(_, delay) | Trigger::Whenever(_, delay) => *delay = rescale(*delay),
         }
@@ -116,7 +116,7 @@ mod tests {
         for varied_plan in (0..48).map(|variation_index| vary_plan(&recorded_plan, variation_index)) {
             let parsed_scenario = from_plan(&varied_plan, "A.").unwrap();
             assert_eq!(parsed_scenario.plan(varied_plan.seed), varied_plan);
-            let triggers = (&varied_plan.timeline[0].due, &varied_plan.timeline[1].due);
+            let triggers = (&varied_plan.timeline[0].trigger, &varied_plan.timeline[1].trigger);
             assert!(
                 matches!(triggers, (Trigger::At(a), Trigger::At(b)) if a < b && *b < varied_plan.run_for),
                 "{triggers:?}"

@@ -113,7 +113,7 @@ pub(super) fn explain_counterexample(
         let (verdict, explanation) = explain_capsule(file, program, systems)?;
         let options = CommandOptions { program: program.to_owned(), ..CommandOptions::default() };
         let scenario_info = single_run::scenario_info(&loaded_scenario, verdict.seed, options);
-        Some(ExplainedRun { subject: &scenario_info, verdict: &verdict, story: &explanation }.render())
+        Some(ExplainedRun { subject: &scenario_info, verdict: &verdict, explanation: &explanation }.render())
     };
     // Do not explain a failure of the external program itself. An explanation takes several runs, and
     // each would wait for a timeout if the program hangs.

@@ -97,7 +97,7 @@ fn replay_capsule(
         single_run::usage_error(&capsule.loaded_scenario, &unsupported_message(unsupported, &batch, program))
     };
     let mut replay_result = replay_result.map_err(unsupported_error)?;
-    replay_result.story.needs = describe_required_faults(capsule, &batch);
+    replay_result.explanation.needs = describe_required_faults(capsule, &batch);
     let exit = if replay_result.is_identical() {
         Exit::of_failure(capsule.failure.property)
     } else {
@@ -120,7 +120,7 @@ fn replay_capsule(
     }
     let mut summary = Summary::for_batch(&batch);
     summary.add(replay_result.verdict.clone());
-    summary.stories.insert(replay_result.verdict.seed, replay_result.story.clone());
+    summary.explanations.insert(replay_result.verdict.seed, replay_result.explanation.clone());
     let scenario_info = capsule.scenario_info(program);
     print_result(
         args,

@@ -56,7 +56,8 @@ impl TestReport {
     /// Returns the optional Raft features that at least one run enabled.
     fn enabled_features(&self) -> impl Iterator<Item = RaftFeature> {
         let option_ranges = Suite::options(self.executed_scenarios().map(|(subject, _)| subject));
-        let has_transfers = self.executed_scenarios().any(|(_, summary)| summary.orders.transfers.asked > 0);
+        let has_transfers =
+            self.executed_scenarios().any(|(_, summary)| summary.admin_counts.transfers.asked > 0);
         RAFT_FEATURES.into_iter().filter(move |feature| match feature.enabling_option {
             // Chunked snapshot transfer is exercised only if a snapshot has more than one chunk.
             Some(option @ "snapshot_pieces") => option_ranges.get(option).is_some_and(|(_, max)| *max > 1),

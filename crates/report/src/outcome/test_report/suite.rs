@@ -200,7 +200,7 @@ impl TestReport {
         let example_indexes = Suite::example_indexes(&self.record.groups);
         for (index, group) in self.record.groups.iter_mut().enumerate() {
             if self.suite.is_some() && !example_indexes.contains(&index) && group.shrunk.is_none() {
-                group.story.lines.clear();
+                group.explanation.lines.clear();
             }
         }
     }
@@ -296,7 +296,7 @@ impl TestReport {
     fn unreached_coverage_targets(&self) -> Vec<String> {
         let coverage_marker_counts = sum_totals(&self.record.summaries).markers;
         let mut admin_request_counts = AdminCounts::default();
-        self.executed_scenarios().for_each(|(_, summary)| admin_request_counts.merge(&summary.orders));
+        self.executed_scenarios().for_each(|(_, summary)| admin_request_counts.merge(&summary.admin_counts));
         let mut targets = Vec::new();
         for ((name, description), (_, count)) in all_markers().zip(coverage_marker_counts.named_counts()) {
             // Without a membership change, no log has a configuration to remove.

@@ -29,7 +29,7 @@ impl MessageTriggers {
         let watches = plan.timeline.iter().enumerate().filter_map(|(entry, action)| {
             Some(Watch {
                 entry,
-                trigger: action.due.message()?.clone(),
+                trigger: action.trigger.message()?.clone(),
                 since: None,
                 match_count: 0,
                 fired_on: None,
@@ -83,7 +83,8 @@ pub(crate) fn read_sightings<S: System>(world: &mut World<S>) {
                 let entry = watch.entry;
                 world.environment.action_reports.timeline[entry].fired_on = Some(sighting);
                 world.timeline.message_triggers.subscribe(&mut world.environment.interceptor);
-                let (_, delay) = world.plan.timeline[entry].due.awaited().expect("the entry has a `when`");
+                let (_, delay) =
+                    world.plan.timeline[entry].trigger.awaited().expect("the entry has a `when`");
                 world.schedule_timeline_action(entry, delay.saturating_sub(TRIGGER_DELAY));
             }
         }

@@ -150,26 +150,26 @@ impl<S: System> World<S> {
             let lacks_nodes =
                 named_nodes::fill_in(self, Place::Chaos { rule, choice: choice_index }, target_key).is_err();
             let choice = self.plan.chaos[rule].pick[choice_index].clone();
-            let duration = choice.lasts.map(|duration| {
+            let duration = choice.duration.map(|duration| {
                 duration.sample((key.draw_pair(injection_number, DURATION_RNG_STREAM) >> 32) as u32)
             });
             // A scenario's `quiet` period suspends only faults. Other random actions still run.
             let is_suspended =
-                self.environment.now < self.nemesis.faults_suspended_until && choice.act.is_fault();
+                self.environment.now < self.nemesis.faults_suspended_until && choice.action.is_fault();
             // Without restarts, random crashes would soon leave no quorum.
             let is_unsupported =
-                lacks_persistence::<S>() && (stops_node(&choice.act) || needs_disk(&choice.act));
+                lacks_persistence::<S>() && (stops_node(&choice.action) || needs_disk(&choice.action));
             let origin = Origin::Chaos(rule_index as usize);
-            let obstacle = if is_unsupported || self.is_skipped_as_undetected(&choice.act) {
+            let obstacle = if is_unsupported || self.is_skipped_as_undetected(&choice.action) {
                 Some(NoEffect::Disabled)
             } else if is_suspended {
                 Some(NoEffect::Suspended)
             } else if lacks_nodes {
                 Some(NoEffect::NoTarget)
-            } else if !self.leaves_majority_of_disks_intact(&choice.act, target_key) {
+            } else if !self.leaves_majority_of_disks_intact(&choice.action, target_key) {
                 Some(NoEffect::TooManyDisks)
             } else {
-                self.perform_action(&choice.act, duration, target_key, origin)
+                self.perform_action(&choice.action, duration, target_key, origin)
                     .is_none()
                     .then_some(NoEffect::NoTarget)
             };

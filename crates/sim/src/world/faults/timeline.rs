@@ -71,7 +71,7 @@ impl Timeline {
         for (action_index, timeline_entry) in plan.timeline.iter().enumerate() {
             // Watch the condition from the start if the action is the first, or has a `Whenever` trigger,
             // which does not wait for the previous action.
-            if action_index == 0 || matches!(timeline_entry.due, Trigger::Whenever(..)) {
+            if action_index == 0 || matches!(timeline_entry.trigger, Trigger::Whenever(..)) {
                 timeline.watch_condition(plan, action_index, 0);
             }
         }
@@ -82,7 +82,7 @@ impl Timeline {
     pub(crate) fn fixed_time_actions(&self, plan: &Plan) -> Vec<(u32, Nanos)> {
         let fixed_due_time =
             |(action_index, timeline_entry): (usize, &whitewater_scenario::plan::TimelineEntry)| {
-                match timeline_entry.due {
+                match timeline_entry.trigger {
                     Trigger::At(time) => Some((action_index as u32, time)),
                     Trigger::When(..) | Trigger::Whenever(..) => None,
                 }
@@ -95,7 +95,7 @@ impl Timeline {
     pub(crate) fn describe_actions_not_run(&self, plan: &Plan) -> Vec<String> {
         let is_undone = |index: usize| self.action_states[index] != ActionState::Done;
         let waits_for_previous = |index: &usize| {
-            *index > 0 && is_undone(index - 1) && matches!(plan.timeline[*index].due, Trigger::When(..))
+            *index > 0 && is_undone(index - 1) && matches!(plan.timeline[*index].trigger, Trigger::When(..))
         };
         let describe_action = |index: usize| {
             let comment = plan.timeline[index].note.as_ref();
@@ -120,16 +120,16 @@ impl Timeline {
 
     /// Explains why an action never ran, although it did not have to wait for the previous one.
     fn reason_not_run(&self, plan: &Plan, action_index: usize) -> String {
-        match (&plan.timeline[action_index].due, self.action_states[action_index]) {
+        match (&plan.timeline[action_index].trigger, self.action_states[action_index]) {
             (_, ActionState::AwaitingTarget)
                 if self.blocked_reasons[action_index].is_none()
-                    && matches!(plan.timeline[action_index].act, Action::PartitionByRole(_)) =>
+                    && matches!(plan.timeline[action_index].action, Action::PartitionByRole(_)) =>
             {
                 "no node had one of its roles, or that node is named in another group".to_owned()
             }
             (_, ActionState::AwaitingTarget)
                 if self.blocked_reasons[action_index].is_none()
-                    && matches!(plan.timeline[action_index].act, Action::Partition(_)) =>
+                    && matches!(plan.timeline[action_index].action, Action::Partition(_)) =>
             {
                 "it would cut no link, because all nodes are in one group".to_owned()
             }
@@ -157,7 +157,7 @@ impl Timeline {
     /// Starts watching an action's trigger condition, if the action has one.
     fn watch_condition(&mut self, plan: &Plan, action_index: usize, now: Nanos) {
         self.message_triggers.arm(action_index, now);
-        if plan.timeline[action_index].due.awaited().is_some() {
+        if plan.timeline[action_index].trigger.awaited().is_some() {
             self.set_state(action_index, ActionState::AwaitingCondition);
         }
     }
@@ -169,7 +169,7 @@ impl Timeline {
         if plan
             .timeline
             .get(action_index + 1)
-            .is_some_and(|timeline_entry| matches!(timeline_entry.due, Trigger::When(..)))
+            .is_some_and(|timeline_entry| matches!(timeline_entry.trigger, Trigger::When(..)))
         {
             self.watch_condition(plan, action_index + 1, now);
         }
@@ -195,7 +195,7 @@ impl<S: System> World<S> {
         let timeline_entry = self.plan.timeline[action_index].clone();
         let origin = Origin::Timeline(action_index);
         // The scenario allows this action to be left out, so later actions must not wait for it.
-        if missing_nodes.is_none() && self.is_skipped_as_undetected(&timeline_entry.act) {
+        if missing_nodes.is_none() && self.is_skipped_as_undetected(&timeline_entry.action) {
             self.environment.action_reports.record_no_effect(origin, NoEffect::Disabled);
             return self.finish_timeline_action(action_index);
         }
@@ -203,7 +203,7 @@ impl<S: System> World<S> {
         let earlier_markers = *self.environment.checks.markers();
         let request_counts_before = self.request_counts();
         if missing_nodes.is_some()
-            || self.perform_action(&timeline_entry.act, timeline_entry.lasts, key, origin).is_none()
+            || self.perform_action(&timeline_entry.action, timeline_entry.duration, key, origin).is_none()
         {
             self.environment.action_reports.timeline[action_index]
                 .waited_since
@@ -211,8 +211,8 @@ impl<S: System> World<S> {
             // The action cannot run yet. Mark all state as changed, so that the next poll retries the action.
             self.environment.changed_condition_inputs = StateDependencies::ALL;
             self.timeline.blocked_reasons[action_index] =
-                missing_nodes.or_else(|| self.admin_request_blocked_reason(&timeline_entry.act, key));
-            self.timeline.has_waiting_delivery |= is_delivery(&timeline_entry.act);
+                missing_nodes.or_else(|| self.admin_request_blocked_reason(&timeline_entry.action, key));
+            self.timeline.has_waiting_delivery |= is_delivery(&timeline_entry.action);
             return self.timeline.set_state(action_index, ActionState::AwaitingTarget);
         }
         self.track_completion(action_index, request_counts_before);
@@ -220,7 +220,7 @@ impl<S: System> World<S> {
         deadline::start(self, action_index);
         self.environment.trace_cluster_event(RecordKind::Act, action_index as u64 + 1, 0);
         if let Some(next) = self.plan.timeline.get(action_index + 1)
-            && let Trigger::When(Awaited::Condition(condition), _) = &next.due
+            && let Trigger::When(Awaited::Condition(condition), _) = &next.trigger
         {
             self.environment.action_reports.timeline[action_index + 1].has_stale_marker =
                 self.cluster_view().holds_only_through(condition, &earlier_markers);
@@ -233,7 +233,7 @@ impl<S: System> World<S> {
         let key = self.timeline.key.subkey(action_index as u64);
         let place = Place::Timeline(action_index);
         let missing_nodes = named_nodes::fill_in(self, place, key).err();
-        let action = &self.plan.timeline[action_index].act;
+        let action = &self.plan.timeline[action_index].action;
         let has_two_ends = matches!(
             action,
             Action::Intercept(..) | Action::Straggle(_) | Action::Throttle(_) | Action::Links(_)
@@ -285,7 +285,7 @@ impl<S: System> World<S> {
         }
         for action_index in 0..self.plan.timeline.len() {
             if self.timeline.action_states[action_index] == ActionState::AwaitingTarget
-                && is_delivery(&self.plan.timeline[action_index].act)
+                && is_delivery(&self.plan.timeline[action_index].action)
             {
                 self.timeline.has_waiting_delivery = true;
                 self.poll_action_target(action_index);
@@ -294,7 +294,8 @@ impl<S: System> World<S> {
     }
 
     fn poll_action_condition(&mut self, action_index: usize) {
-        if let Some((Awaited::Condition(condition), delay)) = self.plan.timeline[action_index].due.awaited()
+        if let Some((Awaited::Condition(condition), delay)) =
+            self.plan.timeline[action_index].trigger.awaited()
             && condition.holds(&self.cluster_view())
         {
             self.schedule_timeline_action(action_index, delay);
@@ -312,7 +313,7 @@ impl<S: System> World<S> {
         if missing_nodes.is_some() {
             return;
         }
-        let action = &self.plan.timeline[action_index].act;
+        let action = &self.plan.timeline[action_index].action;
         let is_runnable =
             self.has_links_or_messages_for(action, key).unwrap_or_else(|| match action.target() {
                 Some(_) if action.is_operator_action() => self.resolve_target(action, key).is_some(),

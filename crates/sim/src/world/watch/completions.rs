@@ -154,7 +154,7 @@ impl<S: System> World<S> {
                     requested_at: self.environment.now,
                 }
             }
-            None if self.is_transfer_to_current_leader(&self.plan.timeline[timeline_index].act) => {
+            None if self.is_transfer_to_current_leader(&self.plan.timeline[timeline_index].action) => {
                 // No request was sent because the transfer target is already the leader, so the action is complete.
                 CompletionState::Completed { elapsed: 0 }
             }

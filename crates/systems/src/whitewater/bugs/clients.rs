@@ -13,7 +13,7 @@ pub(super) const ACKNOWLEDGES_WRITE_BEFORE_COMMIT: Bug = Bug {
     section: "§5.3",
     properties: &[Property::AcknowledgedMeansKept, Property::Linearizability, Property::LogOrder],
     seen: &["MartinKalema/horizontal-scaling-convex#100", "otoolep/hraftd#6"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Driver(Driver::AnswersBeforeCommit),
 };
 
@@ -23,7 +23,7 @@ pub(super) const APPLIES_RETRIED_REQUEST_TWICE: Bug = Bug {
     section: "§8",
     properties: &[Property::ExactlyOnce, Property::Linearizability],
     seen: &["rabbitmq/ra#145", "rabbitmq/khepri#250"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Driver(Driver::AppliesRetriesTwice),
 };
 
@@ -33,7 +33,7 @@ pub(super) const FORGETS_SESSIONS_ON_LEADER_CHANGE: Bug = Bug {
     section: "§8",
     properties: &[Property::ExactlyOnce, Property::Linearizability],
     seen: &["CurvineIO/curvine#676"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Driver(Driver::ForgetsSessions),
 };
 
@@ -43,7 +43,7 @@ pub(super) const FOLLOWERS_SERVE_LOCAL_READS: Bug = Bug {
     section: "§8",
     properties: &[Property::Linearizability, Property::LogOrder],
     seen: &["databendlabs/openraft#157", "otoolep/hraftd#22"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Driver(Driver::ReadsFromFollowers),
 };
 
@@ -53,7 +53,7 @@ pub(super) const LEADER_SERVES_READS_WITHOUT_QUORUM: Bug = Bug {
     section: "§8",
     properties: &[Property::Linearizability, Property::LogOrder],
     seen: &["etcd-io/etcd#741", "hashicorp/consul#54", "deventlab/d-engine#381"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Driver(Driver::ReadsLocally),
 };
 
@@ -63,7 +63,7 @@ pub(super) const EXPIRES_SESSIONS_BY_LOCAL_CLOCK: Bug = Bug {
     section: "thesis §6.3",
     properties: &[Property::ExactlyOnce, Property::StateMachineSafety, Property::Linearizability],
     seen: &[],
-    hunted_in: BugCampaign::Disorder,
+    campaign: BugCampaign::Disorder,
     plant: BugInjection::Driver(Driver::ExpiresSessions),
 };
 
@@ -73,6 +73,6 @@ pub(super) const LEASE_OUTLASTS_ELECTION_TIMEOUT: Bug = Bug {
     section: "thesis §6.4.1",
     properties: &[Property::Linearizability, Property::LogOrder],
     seen: &["sofastack/sofa-jraft#34"],
-    hunted_in: BugCampaign::Default,
+    campaign: BugCampaign::Default,
     plant: BugInjection::Driver(Driver::TrustsItsLease),
 };

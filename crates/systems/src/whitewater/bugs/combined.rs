@@ -14,7 +14,7 @@ pub(super) const ACKNOWLEDGES_CONFIG_BEFORE_COMMIT: Bug = Bug {
     section: "§6",
     properties: &[Property::AcknowledgedMeansKept],
     seen: &[],
-    hunted_in: BugCampaign::Combined,
+    campaign: BugCampaign::Combined,
     plant: BugInjection::Rule(|rules| rules.change_is_complete = |state| !state.members.is_joint()),
 };
 
@@ -24,7 +24,7 @@ pub(super) const INHERITED_JOINT_CONFIG_NEVER_LEFT: Bug = Bug {
     section: "§6",
     properties: &[Property::Progress],
     seen: &[],
-    hunted_in: BugCampaign::Combined,
+    campaign: BugCampaign::Combined,
     plant: BugInjection::Rule(|rules| {
         rules.leaves_joint =
             |state| leaves_joint(state) && state.log.term_at(state.members_since) == Some(state.current_term);
@@ -42,7 +42,7 @@ pub(super) const LATE_PRE_VOTE_STARTS_ELECTION: Bug = Bug {
         Property::Linearizability,
     ],
     seen: &[],
-    hunted_in: BugCampaign::Combined,
+    campaign: BugCampaign::Combined,
     plant: BugInjection::Rule(|rules| rules.awaits_pre_votes = |state| state.role == Role::Follower),
 };
 
@@ -52,7 +52,7 @@ pub(super) const READ_QUORUM_COUNTS_LEARNERS: Bug = Bug {
     section: "thesis §6.4",
     properties: STALE_READ_PROPERTIES,
     seen: &[],
-    hunted_in: BugCampaign::Combined,
+    campaign: BugCampaign::Combined,
     plant: BugInjection::Rule(|rules| {
         rules.counts_for_reads = |members, voters, node| voters.union(members.learners).contains(node);
     }),
@@ -64,7 +64,7 @@ pub(super) const LEASE_STARTS_AT_HEARTBEAT_RESEND: Bug = Bug {
     section: "thesis §6.4.1",
     properties: STALE_READ_PROPERTIES,
     seen: &[],
-    hunted_in: BugCampaign::Combined,
+    campaign: BugCampaign::Combined,
     plant: BugInjection::Rule(|rules| rules.round_start = |_, resent_at| resent_at),
 };
 
@@ -74,7 +74,7 @@ pub(super) const NEW_SNAPSHOT_RESTARTS_TRANSFER: Bug = Bug {
     section: "figure 13",
     properties: &[Property::Progress],
     seen: &[],
-    hunted_in: BugCampaign::Combined,
+    campaign: BugCampaign::Combined,
     plant: BugInjection::Rule(|rules| rules.snapshot_patience = 0),
 };
 
@@ -84,7 +84,7 @@ pub(super) const ROLLBACK_FORGETS_REMOVED_PEER: Bug = Bug {
     section: "§6",
     properties: &[Property::Progress],
     seen: &["camunda/camunda#57393"],
-    hunted_in: BugCampaign::Aftermath,
+    campaign: BugCampaign::Aftermath,
     plant: BugInjection::Rule(|rules| {
         rules.peers_after_rollback =
             |restored, removed| restored.iter().filter(|node| removed.contains(*node)).collect();
@@ -97,7 +97,7 @@ pub(super) const INSTALL_KEEPS_OLD_SNAPSHOT_STATE: Bug = Bug {
     section: "§7",
     properties: &[Property::StateMachineSafety],
     seen: &[],
-    hunted_in: BugCampaign::Aftermath,
+    campaign: BugCampaign::Aftermath,
     plant: BugInjection::Rule(|rules| {
         rules.snapshot_after_install = |installed, replaced| Snapshot { state: replaced.state, ..installed };
     }),

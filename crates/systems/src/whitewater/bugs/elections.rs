@@ -24,7 +24,7 @@ pub(super) const CLEARS_VOTE_ON_STEP_DOWN: Bug = Bug {
         "microsoft/CCF#5891",
         "microsoft/CCF#8094",
     ],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| rules.remembered_vote = |_, _| None),
 };
 
@@ -34,7 +34,7 @@ pub(super) const COUNTS_DUPLICATE_VOTES: Bug = Bug {
     section: "§5.2",
     properties: &[Property::ElectedByAQuorum, Property::ElectionSafety],
     seen: &["ktoso/akka-raft#45", "xnnyygn/xraft#27"],
-    hunted_in: BugCampaign::Default,
+    campaign: BugCampaign::Default,
     plant: BugInjection::Rule(|rules| {
         rules.admit_vote = |view| is_granted_vote(view) && view.message.term == view.state.current_term;
     }),
@@ -46,7 +46,7 @@ pub(super) const COUNTS_REJECTED_VOTES: Bug = Bug {
     section: "§5.2",
     properties: &[Property::ElectedByAQuorum, Property::ElectionSafety],
     seen: &["jgroups-extras/jgroups-raft#65"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| {
         rules.admit_vote = |view| is_uncounted_voter(view) && view.message.term == view.state.current_term;
     }),
@@ -58,7 +58,7 @@ pub(super) const COUNTS_STALE_VOTES: Bug = Bug {
     section: "§5.2",
     properties: &[Property::ElectedByAQuorum, Property::ElectionSafety],
     seen: &["andreev-io/little-raft#44", "ktoso/akka-raft#46", "eatonphil/raft-rs#3"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| {
         rules.admit_vote = |view| is_granted_vote(view) && is_uncounted_voter(view)
     }),
@@ -70,7 +70,7 @@ pub(super) const COMPARES_INDEXES_AS_U16: Bug = Bug {
     section: "§5.4.1",
     properties: &[Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &[],
-    hunted_in: BugCampaign::Aged,
+    campaign: BugCampaign::Aged,
     plant: BugInjection::Rule(|rules| {
         rules.log_up_to_date = |view| {
             let voter_last_position = (view.state.log.last_term(), view.state.log.last_index() as u16);
@@ -88,7 +88,7 @@ pub(super) const COMPARES_TERMS_AS_U8: Bug = Bug {
     section: "§5.4.1",
     properties: &[Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &[],
-    hunted_in: BugCampaign::Aged,
+    campaign: BugCampaign::Aged,
     plant: BugInjection::Rule(|rules| {
         rules.log_up_to_date = |view| {
             let voter_last_position = (view.state.log.last_term() as u8, view.state.log.last_index());
@@ -106,7 +106,7 @@ pub(super) const ELECTION_QUORUM_CAPPED_AT_FOUR: Bug = Bug {
     section: "§5.2",
     properties: &[Property::ElectedByAQuorum, Property::ElectionSafety],
     seen: &[],
-    hunted_in: BugCampaign::Sizes,
+    campaign: BugCampaign::Sizes,
     plant: BugInjection::Rule(|rules| rules.election_quorum = |voter_count| majority(voter_count.min(7))),
 };
 
@@ -116,7 +116,7 @@ pub(super) const ELECTION_QUORUM_ROUNDS_HALF_DOWN: Bug = Bug {
     section: "§5.2",
     properties: &[Property::ElectedByAQuorum, Property::ElectionSafety],
     seen: &["mgodave/barge#64"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| rules.election_quorum = |voter_count| voter_count / 2),
 };
 
@@ -126,7 +126,7 @@ pub(super) const ELECTION_QUORUM_ACCEPTS_EXACT_HALF: Bug = Bug {
     section: "§5.2",
     properties: &[Property::ElectedByAQuorum, Property::ElectionSafety],
     seen: &[],
-    hunted_in: BugCampaign::Sizes,
+    campaign: BugCampaign::Sizes,
     plant: BugInjection::Rule(|rules| rules.election_quorum = |voter_count| voter_count.div_ceil(2)),
 };
 
@@ -136,7 +136,7 @@ pub(super) const TRUNCATES_VOTED_FOR_TO_THREE_BITS: Bug = Bug {
     section: "§5.2",
     properties: &[Property::OneVoteATerm, Property::ElectionSafety],
     seen: &[],
-    hunted_in: BugCampaign::Sizes,
+    campaign: BugCampaign::Sizes,
     plant: BugInjection::Rule(|rules| {
         rules.grant_vote = |view| {
             let can_vote = view.state.voted_for.is_none_or(|vote| vote.0 % 8 == view.from.0 % 8);
@@ -151,7 +151,7 @@ pub(super) const ADOPTS_LOWER_TERM: Bug = Bug {
     section: "§5.1",
     properties: &[Property::TermsGoUp, Property::ElectionSafety],
     seen: &["vesoft-inc/nebula#2405", "eliben/raft#14"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| {
         rules.adopt_term = |view| view.message.term != view.state.current_term;
     }),
@@ -163,7 +163,7 @@ pub(super) const VOTE_IGNORES_LAST_LOG_TERM: Bug = Bug {
     section: "§5.4.1",
     properties: &[Property::ElectedByAQuorum, Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &["sile/noraft#22", "streed/simpleRaft#10"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| rules.log_up_to_date = is_candidate_index_up_to_date),
 };
 
@@ -173,7 +173,7 @@ pub(super) const VOTE_IGNORES_LAST_LOG_INDEX: Bug = Bug {
     section: "§5.4.1",
     properties: &[Property::ElectedByAQuorum, Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &["ravendb/ravendb#6733"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| rules.log_up_to_date = is_candidate_term_up_to_date),
 };
 
@@ -183,7 +183,7 @@ pub(super) const VOTES_TWICE_IN_ONE_TERM: Bug = Bug {
     section: "§5.2",
     properties: &[Property::OneVoteATerm, Property::ElectionSafety],
     seen: &["ravendb/ravendb#4383", "mgodave/barge#69"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| {
         rules.grant_vote =
             |view| view.state.role == Role::Follower && view.message.term == view.state.current_term;
@@ -196,7 +196,7 @@ pub(super) const VOTES_IF_TERM_OR_INDEX_UP_TO_DATE: Bug = Bug {
     section: "§5.4.1",
     properties: &[Property::ElectedByAQuorum, Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &["markwylde/liferaft#8"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| {
         rules.log_up_to_date =
             |view| is_candidate_term_up_to_date(view) || is_candidate_index_up_to_date(view)
@@ -209,7 +209,7 @@ pub(super) const VOTES_WITHOUT_LOG_CHECK: Bug = Bug {
     section: "§5.4.1",
     properties: &[Property::ElectedByAQuorum, Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &["ktoso/akka-raft#51", "jgroups-extras/jgroups-raft#14"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| rules.log_up_to_date = |_| true),
 };
 

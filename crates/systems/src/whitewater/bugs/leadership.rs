@@ -16,7 +16,7 @@ pub(super) const CHECK_QUORUM_ACCEPTS_EXACT_HALF: Bug = Bug {
     section: "thesis §6.2",
     properties: &[Property::StepsDownInTime],
     seen: &[],
-    hunted_in: BugCampaign::Sizes,
+    campaign: BugCampaign::Sizes,
     plant: BugInjection::Rule(|rules| {
         rules.leads_on = |reachable_count, voter_count| reachable_count >= voter_count.div_ceil(2)
     }),
@@ -28,7 +28,7 @@ pub(super) const TRANSFERS_LEADERSHIP_TO_LAGGING_NODE: Bug = Bug {
     section: "thesis §3.10",
     properties: &[Property::TransferByTheRule],
     seen: &["redpanda-data/redpanda#2606", "canonical/raft#477", "rabbitmq/ra#636"],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| rules.may_take_over = |_, _| true),
 };
 
@@ -40,7 +40,7 @@ pub(super) const SENDS_TIMEOUT_NOW_BEFORE_ACK: Bug = Bug {
     section: "thesis §3.10",
     properties: &[Property::TransferByTheRule],
     seen: &[],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| {
         rules.may_take_over = |target_progress, last_index| target_progress.prev_log_index() == last_index;
     }),
@@ -52,7 +52,7 @@ pub(super) const CHECK_QUORUM_NEVER_FAILS: Bug = Bug {
     section: "thesis §6.2",
     properties: &[Property::StepsDownInTime, Property::Progress],
     seen: &["jgroups-extras/jgroups-raft#79", "allengeorge/libraft#6"],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| rules.leads_on = |_, _| true),
 };
 
@@ -62,7 +62,7 @@ pub(super) const OBEYS_STALE_TIMEOUT_NOW: Bug = Bug {
     section: "thesis §3.10",
     properties: &[Property::TransferByTheRule],
     seen: &[],
-    hunted_in: BugCampaign::Late,
+    campaign: BugCampaign::Late,
     plant: BugInjection::Rule(|rules| rules.obeys_timeout_now = |_| true),
 };
 
@@ -72,7 +72,7 @@ pub(super) const PRE_VOTE_RESETS_ELECTION_TIMER: Bug = Bug {
     section: "thesis §9.6",
     properties: &[Property::PreVoteChangesNothing],
     seen: &["hashicorp/raft#609"],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| {
         rules.resets_timer = |view, granted| {
             let is_pre_vote = matches!(view.message.body, Body::Extension(Extension::PreVote { .. }));
@@ -87,7 +87,7 @@ pub(super) const GRANTS_PRE_VOTE_DESPITE_ACTIVE_LEADER: Bug = Bug {
     section: "thesis §9.6",
     properties: &[Property::PreVoteByTheRule],
     seen: &["sofastack/sofa-jraft#15", "baidu/braft#154", "cockroachdb/cockroach#104042"],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| {
         rules.grant_pre_vote = |view, _| whitewater_raft::rules::grant_pre_vote(view, false);
     }),
@@ -99,7 +99,7 @@ pub(super) const PRE_VOTE_SKIPS_LOG_CHECK: Bug = Bug {
     section: "thesis §9.6",
     properties: &[Property::PreVoteByTheRule],
     seen: &["ClickHouse/NuRaft#134"],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| {
         rules.grant_pre_vote =
             |view, has_active_leader| view.message.term >= view.state.current_term && !has_active_leader;
@@ -112,7 +112,7 @@ pub(super) const REJECTED_PRE_VOTE_TERM_IGNORED: Bug = Bug {
     section: "thesis §9.6",
     properties: &[Property::Progress],
     seen: &["etcd-io/etcd#8243", "databendlabs/openraft#1796", "canonical/raft#279"],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| {
         rules.adopt_term = |view| {
             let is_pre_vote_reply =
@@ -130,7 +130,7 @@ pub(super) const VOTE_RELIES_ON_PRE_VOTE_LOG_CHECK: Bug = Bug {
     section: "thesis §9.6",
     properties: DATA_LOSS_PROPERTIES,
     seen: &[],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| {
         rules.log_up_to_date =
             |view| matches!(view.message.body, Body::RequestVote { .. }) || log_up_to_date(view);
@@ -145,7 +145,7 @@ pub(super) const TRANSFER_VOTE_SKIPS_LOG_CHECK: Bug = Bug {
     section: "thesis §3.10",
     properties: DATA_LOSS_PROPERTIES,
     seen: &[],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| {
         rules.log_up_to_date = |view| {
             let is_transfer_vote =
@@ -161,6 +161,6 @@ pub(super) const TRANSFER_NEVER_TIMES_OUT: Bug = Bug {
     section: "thesis §3.10",
     properties: &[Property::Progress],
     seen: &["databendlabs/openraft#1747"],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| rules.gives_transfer_up = |_, _| false),
 };

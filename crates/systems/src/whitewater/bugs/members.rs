@@ -19,7 +19,7 @@ pub(super) const CHANGES_MEMBERSHIP_BEFORE_FIRST_COMMIT: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["atomix/copycat#23", "AxonIQ/axon-server-se#120"],
-    hunted_in: BugCampaign::Membership,
+    campaign: BugCampaign::Membership,
     plant: BugInjection::Rule(|rules| {
         rules.may_change = |state| !state.members.is_joint() && state.members_since <= state.commit_index;
     }),
@@ -31,7 +31,7 @@ pub(super) const CHANGES_MEMBERSHIP_CONCURRENTLY: Bug = Bug {
     section: "thesis §4.1",
     properties: &[Property::OneChangeAtATime, Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &["RedisLabs/redisraft#17", "redpanda-data/redpanda#17675"],
-    hunted_in: BugCampaign::Membership,
+    campaign: BugCampaign::Membership,
     plant: BugInjection::Rule(|rules| rules.may_change = |state| !state.members.is_joint()),
 };
 
@@ -46,7 +46,7 @@ pub(super) const COUNTS_JOINT_CONFIG_AS_ONE_QUORUM: Bug = Bug {
         Property::LeaderCompleteness,
     ],
     seen: &["microsoft/CCF#3948", "async-raft/async-raft#62"],
-    hunted_in: BugCampaign::Membership,
+    campaign: BugCampaign::Membership,
     plant: BugInjection::Rule(|rules| {
         rules.electorates = |members| [members.voters.union(members.outgoing), NodeSet::default()];
     }),
@@ -63,7 +63,7 @@ pub(super) const QUORUM_COUNTS_LEARNERS: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["rabbitmq/ra#427", "Mininglamp-OSS/octo-im#43"],
-    hunted_in: BugCampaign::Membership,
+    campaign: BugCampaign::Membership,
     plant: BugInjection::Rule(|rules| {
         rules.electorates = |members| [members.voters.union(members.learners), members.outgoing];
     }),
@@ -81,7 +81,7 @@ pub(super) const JOINT_QUORUM_IGNORES_OLD_VOTERS: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["camunda/camunda#57387"],
-    hunted_in: BugCampaign::Membership,
+    campaign: BugCampaign::Membership,
     plant: BugInjection::Rule(|rules| rules.electorates = |members| [members.voters, NodeSet::default()]),
 };
 
@@ -98,7 +98,7 @@ pub(super) const LEADER_IGNORES_EARLIER_TERM_CONFIG: Bug = Bug {
         Property::Progress,
     ],
     seen: &["eBay/NuRaft#67"],
-    hunted_in: BugCampaign::Membership,
+    campaign: BugCampaign::Membership,
     plant: BugInjection::Rule(|rules| {
         rules.in_force = |state, configs| {
             let is_committed_or_own_term = |config: &&IndexedMembers| {
@@ -128,7 +128,7 @@ pub(super) const KEEPS_CONFIG_AFTER_LOG_TRUNCATION: Bug = Bug {
         Property::Progress,
     ],
     seen: &["camunda/camunda#57393"],
-    hunted_in: BugCampaign::Membership,
+    campaign: BugCampaign::Membership,
     plant: BugInjection::Rule(|rules| rules.takes_back = |_, _| false),
 };
 
@@ -138,7 +138,7 @@ pub(super) const LEAVES_JOINT_CONFIG_BEFORE_COMMIT: Bug = Bug {
     section: "§6",
     properties: &[Property::OneChangeAtATime, Property::ElectionSafety, Property::LeaderCompleteness],
     seen: &["camunda/camunda#60086"],
-    hunted_in: BugCampaign::Membership,
+    campaign: BugCampaign::Membership,
     plant: BugInjection::Rule(|rules| rules.leaves_joint = |_| true),
 };
 
@@ -148,7 +148,7 @@ pub(super) const REMOVED_LEADER_NEVER_STEPS_DOWN: Bug = Bug {
     section: "thesis §4.2.2",
     properties: &[Property::OnlyVotersLead],
     seen: &["etcd-io/etcd#11038", "jgroups-extras/jgroups-raft#246"],
-    hunted_in: BugCampaign::Membership,
+    campaign: BugCampaign::Membership,
     plant: BugInjection::Rule(|rules| rules.retires = |_| false),
 };
 
@@ -158,7 +158,7 @@ pub(super) const REMOVED_NODES_START_ELECTIONS: Bug = Bug {
     section: "thesis §4.2.2",
     properties: &[Property::OnlyVotersLead],
     seen: &["redpanda-data/redpanda#8495"],
-    hunted_in: BugCampaign::Membership,
+    campaign: BugCampaign::Membership,
     plant: BugInjection::Rule(|rules| {
         rules.may_stand = |state, _| !state.members.all_nodes().is_empty();
     }),
@@ -170,7 +170,7 @@ pub(super) const SNAPSHOT_OMITS_MEMBERSHIP: Bug = Bug {
     section: "§7",
     properties: &[Property::MembersFromLog, Property::Progress],
     seen: &["moby/swarmkit#238", "apache/ratis#253"],
-    hunted_in: BugCampaign::Membership,
+    campaign: BugCampaign::Membership,
     plant: BugInjection::Driver(Driver::SnapshotsWithoutMembers),
 };
 
@@ -185,7 +185,7 @@ pub(super) const ACTIVATES_CONFIG_ON_APPLY: Bug = Bug {
         Property::StateMachineSafety,
     ],
     seen: &["etcd-io/etcd#7280", "etcd-io/etcd#12133"],
-    hunted_in: BugCampaign::Membership,
+    campaign: BugCampaign::Membership,
     plant: BugInjection::Rule(|rules| {
         rules.in_force = |state, configs: &[IndexedMembers]| {
             let is_applied = |config: &&IndexedMembers| config.index <= state.last_applied;

@@ -64,7 +64,7 @@ pub struct Bug {
     /// Empty if none was found.
     pub seen: &'static [&'static str],
     /// The fuzzing campaign that searches for this bug.
-    pub hunted_in: BugCampaign,
+    pub campaign: BugCampaign,
     /// How the bug is injected.
     pub plant: BugInjection,
 }
@@ -73,7 +73,7 @@ impl Bug {
     /// The name of the campaign that must find the bug: one of [`campaigns`].
     #[must_use]
     pub fn campaign(&self) -> &'static str {
-        self.hunted_in.name()
+        self.campaign.name()
     }
 }
 
@@ -221,7 +221,7 @@ pub fn required_option(name: &str) -> Option<(&'static str, u64)> {
         BugCampaign::Combined,
         BugCampaign::Aftermath,
     ];
-    let bug = find(name).filter(|bug| feature_campaigns.contains(&bug.hunted_in))?;
+    let bug = find(name).filter(|bug| feature_campaigns.contains(&bug.campaign))?;
     match bug.section {
         "figure 13" => Some(("snapshot_pieces", 3)),
         "thesis §4.1" | "thesis §4.1, corrected in 2015" => Some(("single_changes", 1)),
@@ -430,7 +430,7 @@ mod tests {
 
     #[test]
     fn planted_liveness_bugs_list_no_safety_property() {
-        let is_liveness_bug = |bug: &&Bug| bug.hunted_in == BugCampaign::Liveness;
+        let is_liveness_bug = |bug: &&Bug| bug.campaign == BugCampaign::Liveness;
         assert!(BUGS.iter().filter(is_liveness_bug).all(|bug| bug.properties == [Property::Progress]));
     }
 }

@@ -12,7 +12,7 @@ pub(super) const EARLY_TRANSFER_WITHOUT_LOG_CHECK: Bug = Bug {
     section: "thesis §3.10",
     properties: DATA_LOSS_PROPERTIES,
     seen: &[],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Together,
 };
 
@@ -23,7 +23,7 @@ pub(super) const LAGGING_TARGET_WITHOUT_LOG_CHECK: Bug = Bug {
     section: "thesis §3.10",
     properties: DATA_LOSS_PROPERTIES,
     seen: &[],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Together,
 };
 
@@ -33,7 +33,7 @@ pub(super) const PRE_VOTE_AND_VOTE_SKIP_LOG_CHECK: Bug = Bug {
     section: "thesis §9.6",
     properties: DATA_LOSS_PROPERTIES,
     seen: &[],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Together,
 };
 
@@ -44,6 +44,6 @@ pub(super) const STALE_TIMEOUT_NOW_WITHOUT_LOG_CHECK: Bug = Bug {
     section: "thesis §3.10",
     properties: DATA_LOSS_PROPERTIES,
     seen: &[],
-    hunted_in: BugCampaign::Late,
+    campaign: BugCampaign::Late,
     plant: BugInjection::Together,
 };

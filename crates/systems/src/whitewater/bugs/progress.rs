@@ -20,7 +20,7 @@ pub(super) const CANDIDATE_IGNORES_LEADER: Bug = Bug {
     section: "§5.2",
     properties: LIVENESS_PROPERTIES,
     seen: &["sile/noraft#24"],
-    hunted_in: BugCampaign::Liveness,
+    campaign: BugCampaign::Liveness,
     plant: BugInjection::Rule(|rules| {
         rules.heed_leader = |view| heed_leader(view) && view.state.role != Role::Candidate;
     }),
@@ -32,7 +32,7 @@ pub(super) const CANDIDATE_NEVER_RETRIES: Bug = Bug {
     section: "§5.2",
     properties: LIVENESS_PROPERTIES,
     seen: &["ktoso/akka-raft#31"],
-    hunted_in: BugCampaign::Liveness,
+    campaign: BugCampaign::Liveness,
     plant: BugInjection::Driver(Driver::CandidateWaits),
 };
 
@@ -42,7 +42,7 @@ pub(super) const STOPS_REPLICATING_TO_SILENT_FOLLOWER: Bug = Bug {
     section: "§5.3",
     properties: LIVENESS_PROPERTIES,
     seen: &["dgraph-io/dgraph#2707", "canonical/raft#174"],
-    hunted_in: BugCampaign::Liveness,
+    campaign: BugCampaign::Liveness,
     plant: BugInjection::Driver(Driver::GivesUpOnFollowers),
 };
 
@@ -52,7 +52,7 @@ pub(super) const HEARTBEATS_TOO_SLOW: Bug = Bug {
     section: "§5.6",
     properties: LIVENESS_PROPERTIES,
     seen: &["willemt/raft#48"],
-    hunted_in: BugCampaign::Liveness,
+    campaign: BugCampaign::Liveness,
     plant: BugInjection::Driver(Driver::SlowHeartbeats),
 };
 
@@ -62,7 +62,7 @@ pub(super) const IGNORES_HIGHER_TERM_REPLY: Bug = Bug {
     section: "figure 2",
     properties: LIVENESS_PROPERTIES,
     seen: &["uwplse/verdi-raft#29"],
-    hunted_in: BugCampaign::Liveness,
+    campaign: BugCampaign::Liveness,
     plant: BugInjection::Rule(|rules| {
         rules.adopt_term = |view| adopt_term(view) && !is_reply(&view.message.body);
     }),
@@ -74,7 +74,7 @@ pub(super) const LEADER_IGNORES_HIGHER_TERM: Bug = Bug {
     section: "§5.1",
     properties: LIVENESS_PROPERTIES,
     seen: &["ktoso/akka-raft#52"],
-    hunted_in: BugCampaign::Liveness,
+    campaign: BugCampaign::Liveness,
     plant: BugInjection::Rule(|rules| {
         rules.adopt_term = |view| adopt_term(view) && view.state.role != Role::Leader;
     }),
@@ -86,7 +86,7 @@ pub(super) const NEXT_INDEX_NEVER_DECREASES: Bug = Bug {
     section: "§5.3",
     properties: LIVENESS_PROPERTIES,
     seen: &["cubefs/cubefs#2428"],
-    hunted_in: BugCampaign::Liveness,
+    campaign: BugCampaign::Liveness,
     plant: BugInjection::Rule(|rules| {
         rules.back_up = |view| {
             let next_index = view.state.progress(view.from).map(|progress| progress.next_index);
@@ -101,7 +101,7 @@ pub(super) const REDIRECTS_CLIENTS_TO_ITSELF: Bug = Bug {
     section: "§8",
     properties: LIVENESS_PROPERTIES,
     seen: &["apache/kvrocks-controller#380", "openark/orchestrator#792"],
-    hunted_in: BugCampaign::Liveness,
+    campaign: BugCampaign::Liveness,
     plant: BugInjection::Driver(Driver::RedirectsToItself),
 };
 
@@ -111,7 +111,7 @@ pub(super) const DENIES_VOTE_TO_SHORTER_NEWER_LOG: Bug = Bug {
     section: "§5.4.1",
     properties: LIVENESS_PROPERTIES,
     seen: &["hashicorp/raft#94", "neo4j/neo4j#6289"],
-    hunted_in: BugCampaign::Default,
+    campaign: BugCampaign::Default,
     plant: BugInjection::Rule(|rules| rules.log_up_to_date = are_term_and_index_both_up_to_date),
 };
 
@@ -121,7 +121,7 @@ pub(super) const ANY_RPC_RESETS_ELECTION_TIMER: Bug = Bug {
     section: "§5.2",
     properties: LIVENESS_PROPERTIES,
     seen: &["tikv/raft-rs#14", "nats-io/nats-server#5315", "resetius/miniraft-cpp#28"],
-    hunted_in: BugCampaign::Liveness,
+    campaign: BugCampaign::Liveness,
     plant: BugInjection::Rule(|rules| rules.resets_timer = |_, _| true),
 };
 
@@ -131,7 +131,7 @@ pub(super) const ELECTION_TIMEOUT_NOT_RANDOMIZED: Bug = Bug {
     section: "§5.2",
     properties: LIVENESS_PROPERTIES,
     seen: &["goraft/raft#13"],
-    hunted_in: BugCampaign::Liveness,
+    campaign: BugCampaign::Liveness,
     plant: BugInjection::Driver(Driver::SameTimeout),
 };
 
@@ -141,7 +141,7 @@ pub(super) const VOTE_NEVER_CLEARED: Bug = Bug {
     section: "§5.2",
     properties: LIVENESS_PROPERTIES,
     seen: &["butaneprotocol/oracles#18"],
-    hunted_in: BugCampaign::Liveness,
+    campaign: BugCampaign::Liveness,
     plant: BugInjection::Rule(|rules| rules.remembered_vote = |state, _| state.voted_for),
 };
 
@@ -151,7 +151,7 @@ pub(super) const COMMIT_REQUIRES_ALL_VOTERS: Bug = Bug {
     section: "§5.3",
     properties: LIVENESS_PROPERTIES,
     seen: &["peterbourgon/raft#8", "ben-ng/gaggle#15"],
-    hunted_in: BugCampaign::Liveness,
+    campaign: BugCampaign::Liveness,
     plant: BugInjection::Rule(|rules| rules.commit_quorum = |voter_count| voter_count),
 };
 

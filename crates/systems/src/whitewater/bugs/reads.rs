@@ -17,7 +17,7 @@ pub(super) const CONFIRMS_READ_WITHOUT_QUORUM: Bug = Bug {
     section: "thesis §6.4",
     properties: STALE_READ_PROPERTIES,
     seen: &["rabbitmq/ra#483", "deventlab/d-engine#381", "Hoverbear/old-raft-rs#107"],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| rules.read_quorum = |_| 1),
 };
 
@@ -27,7 +27,7 @@ pub(super) const ACKNOWLEDGES_STALE_READ_HEARTBEAT: Bug = Bug {
     section: "thesis §6.4",
     properties: STALE_READ_PROPERTIES,
     seen: &[],
-    hunted_in: BugCampaign::Mixed,
+    campaign: BugCampaign::Mixed,
     plant: BugInjection::Driver(Driver::ConfirmsAnybody),
 };
 
@@ -37,7 +37,7 @@ pub(super) const FORGETS_LEASE_AT_RESTART: Bug = Bug {
     section: "thesis §6.4.1",
     properties: &[Property::StaysWithLeader, Property::FreshReads, Property::Linearizability],
     seen: &["tikv/tikv#15035"],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| rules.heard_before = |_| false),
 };
 
@@ -47,7 +47,7 @@ pub(super) const LEASE_COVERS_HALF_THE_CLOCK_DRIFT: Bug = Bug {
     section: "thesis §6.4.1",
     properties: STALE_READ_PROPERTIES,
     seen: &[],
-    hunted_in: BugCampaign::Leases,
+    campaign: BugCampaign::Leases,
     plant: BugInjection::Rule(|rules| {
         rules.lease_until = |lease| lease_until(&Lease { drift: lease.drift / 2, ..*lease });
     }),
@@ -59,7 +59,7 @@ pub(super) const LEASE_STARTS_AT_HEARTBEAT_REPLY: Bug = Bug {
     section: "thesis §6.4.1",
     properties: STALE_READ_PROPERTIES,
     seen: &["hashicorp/raft#108", "deventlab/d-engine#401"],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| {
         rules.lease_until = |lease| lease_until(&Lease { asked_at: lease.confirmed_at, ..*lease });
     }),
@@ -71,7 +71,7 @@ pub(super) const LEASE_GROWS_WITH_DRIFT: Bug = Bug {
     section: "thesis §6.4.1",
     properties: STALE_READ_PROPERTIES,
     seen: &[],
-    hunted_in: BugCampaign::Leases,
+    campaign: BugCampaign::Leases,
     plant: BugInjection::Rule(|rules| {
         rules.lease_until = |lease| {
             let duration = lease.election_timeout_min * (100 + u64::from(lease.drift)) / 100;
@@ -86,7 +86,7 @@ pub(super) const LEASE_IGNORES_DRIFT: Bug = Bug {
     section: "thesis §6.4.1",
     properties: STALE_READ_PROPERTIES,
     seen: &["tikv/tikv#1127", "tikv/tikv#964"],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| {
         rules.lease_until = |lease| lease_until(&Lease { drift: 0, ..*lease });
     }),
@@ -98,7 +98,7 @@ pub(super) const LEASE_OUTLIVES_TRANSFER: Bug = Bug {
     section: "thesis §6.4.1",
     properties: STALE_READ_PROPERTIES,
     seen: &["tikv/tikv#1593", "databendlabs/openraft#1749", "tikv/raft-rs#234"],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| {
         rules.lease_until = |lease| lease_until(&Lease { transferred: false, ..*lease });
     }),
@@ -110,7 +110,7 @@ pub(super) const LEASE_DRIFT_MISREAD_AS_PER_MILLE: Bug = Bug {
     section: "thesis §6.4.1",
     properties: STALE_READ_PROPERTIES,
     seen: &[],
-    hunted_in: BugCampaign::Leases,
+    campaign: BugCampaign::Leases,
     plant: BugInjection::Rule(|rules| {
         rules.lease_until = |lease| lease_until(&Lease { drift: lease.drift / 10, ..*lease });
     }),
@@ -122,7 +122,7 @@ pub(super) const READ_QUORUM_COUNTS_STALE_REPLIES: Bug = Bug {
     section: "thesis §6.4",
     properties: STALE_READ_PROPERTIES,
     seen: &["etcd-io/etcd#20418", "antflydb/antfly#599"],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| {
         rules.confirms = |view, _| {
             let is_heartbeat_reply =
@@ -138,7 +138,7 @@ pub(super) const SERVES_READS_BEFORE_COMMIT_IN_TERM: Bug = Bug {
     section: "thesis §6.4",
     properties: STALE_READ_PROPERTIES,
     seen: &["etcd-io/etcd#7331", "tikv/tikv#6340", "RedisLabs/redisraft#22", "rabbitmq/ra#342"],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| rules.may_read = |_| true),
 };
 
@@ -148,6 +148,6 @@ pub(super) const GRANTS_VOTE_DURING_LEADER_LEASE: Bug = Bug {
     section: "thesis §4.2.3",
     properties: &[Property::StaysWithLeader, Property::FreshReads, Property::Linearizability],
     seen: &["sofastack/sofa-jraft#25", "logcabin/logcabin#56", "hashicorp/raft#12"],
-    hunted_in: BugCampaign::Production,
+    campaign: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| rules.ignores_candidate = |_, _| false),
 };

@@ -26,7 +26,7 @@ pub(super) const ACKNOWLEDGES_UNVERIFIED_ENTRIES: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["ravendb/ravendb#9325"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Driver(Driver::AcknowledgesLogEnd),
 };
 
@@ -36,7 +36,7 @@ pub(super) const APPENDS_DUPLICATE_ENTRIES: Bug = Bug {
     section: "§5.3",
     properties: &[Property::LogMatching, Property::StateMachineSafety, Property::CommitDurability],
     seen: &["qdrant/qdrant#1108"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| rules.splice = append_at_log_end),
 };
 
@@ -46,7 +46,7 @@ pub(super) const COMMIT_INDEX_DECREASES: Bug = Bug {
     section: "figure 2",
     properties: &[Property::Monotonicity],
     seen: &["bakwc/PySyncObj#166"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| rules.follower_commit = commit_index_allowing_decrease),
 };
 
@@ -62,7 +62,7 @@ pub(super) const COMMITS_ENTRY_FROM_OLDER_TERM: Bug = Bug {
         "canonical/raft#336",
         "microsoft/CCF#3971",
     ],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| rules.commits_by_counting = |_, _| true),
 };
 
@@ -72,7 +72,7 @@ pub(super) const FOLLOWER_COMMITS_UNVERIFIED_ENTRIES: Bug = Bug {
     section: "figure 2",
     properties: &[Property::CommitDurability, Property::StateMachineSafety],
     seen: &["atomix/copycat#265", "scylladb/scylladb#9965", "rabbitmq/ra#508"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| rules.follower_commit = commit_up_to_log_end),
 };
 
@@ -87,7 +87,7 @@ pub(super) const ENTRY_COUNT_OVERFLOWS_U8: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &[],
-    hunted_in: BugCampaign::Aged,
+    campaign: BugCampaign::Aged,
     plant: BugInjection::Driver(Driver::CountsEntriesInAByte),
 };
 
@@ -102,7 +102,7 @@ pub(super) const COUNTS_ACKS_FROM_EARLIER_TERM: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &[],
-    hunted_in: BugCampaign::Late,
+    campaign: BugCampaign::Late,
     plant: BugInjection::Rule(|rules| rules.heeds_answer = |_| true),
 };
 
@@ -117,7 +117,7 @@ pub(super) const COMMIT_QUORUM_CAPPED_AT_FOUR: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &[],
-    hunted_in: BugCampaign::Sizes,
+    campaign: BugCampaign::Sizes,
     plant: BugInjection::Rule(|rules| rules.commit_quorum = |voter_count| majority(voter_count.min(7))),
 };
 
@@ -132,7 +132,7 @@ pub(super) const COMMIT_QUORUM_ROUNDS_HALF_DOWN: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["wenweihu86/raft-java#21"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| rules.commit_quorum = |voter_count| voter_count / 2),
 };
 
@@ -142,7 +142,7 @@ pub(super) const COMMIT_QUORUM_ACCEPTS_EXACT_HALF: Bug = Bug {
     section: "§5.3",
     properties: &[Property::CommitDurability],
     seen: &["andrewjstone/rafter#16", "wenweihu86/raft-java#12"],
-    hunted_in: BugCampaign::Sizes,
+    campaign: BugCampaign::Sizes,
     plant: BugInjection::Rule(|rules| rules.commit_quorum = |voter_count| voter_count.div_ceil(2)),
 };
 
@@ -152,7 +152,7 @@ pub(super) const HEARTBEATS_SKIP_PREV_LOG_CHECK: Bug = Bug {
     section: "§5.3",
     properties: &[Property::CommitDurability, Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &["cloud-software-foundation/c5#43"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| {
         rules.previous_matches = |view| is_heartbeat(view) || previous_matches(view)
     }),
@@ -169,7 +169,7 @@ pub(super) const HEARTBEAT_TRUNCATES_LOG: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["willemt/raft#37"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| {
         rules.splice = |view| if is_heartbeat(view) { truncate_after_prev_index(view) } else { splice(view) };
     }),
@@ -186,7 +186,7 @@ pub(super) const ACCEPTS_STALE_LEADER: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["nats-io/nats-server#6951", "vesoft-inc/nebula#685"],
-    hunted_in: BugCampaign::Default,
+    campaign: BugCampaign::Default,
     plant: BugInjection::Rule(|rules| rules.heed_leader = |_| true),
 };
 
@@ -196,7 +196,7 @@ pub(super) const ACCEPTS_STALE_TERM_FROM_CURRENT_LEADER: Bug = Bug {
     section: "§5.1",
     properties: &[Property::CommitDurability, Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &[],
-    hunted_in: BugCampaign::Late,
+    campaign: BugCampaign::Late,
     plant: BugInjection::Rule(|rules| {
         rules.heed_leader = |view| heed_leader(view) || view.state.leader == Some(view.from)
     }),
@@ -208,7 +208,7 @@ pub(super) const KEEPS_CONFLICTING_ENTRIES: Bug = Bug {
     section: "§5.3",
     properties: &[Property::LogMatching, Property::StateMachineSafety, Property::CommitDurability],
     seen: &[],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| rules.splice = append_without_overwriting),
 };
 
@@ -218,7 +218,7 @@ pub(super) const KEEPS_CONFLICTING_TAIL: Bug = Bug {
     section: "§5.3",
     properties: &[Property::LogMatching],
     seen: &["mofa-org/mofa#1151"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| {
         rules.splice = |view| splice(view).map(|log_update| Splice { keep_tail: true, ..log_update });
     }),
@@ -230,7 +230,7 @@ pub(super) const LEADER_TRUNCATES_OWN_LOG: Bug = Bug {
     section: "§5.3",
     properties: &[Property::LeaderAppendOnly, Property::CommitDurability],
     seen: &[],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| {
         rules.back_up = |view| {
             let next_index_backoff = back_up(view);
@@ -250,7 +250,7 @@ pub(super) const MATCH_INDEX_SET_TO_LEADER_LAST_INDEX: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["adjoint-io/raft#86", "adjoint-io/raft#130"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| rules.acknowledged = |view| view.state.log.last_index()),
 };
 
@@ -260,7 +260,7 @@ pub(super) const NEXT_INDEX_BELOW_MATCH_INDEX: Bug = Bug {
     section: "§5.3",
     properties: &[Property::Monotonicity],
     seen: &["tikv/raft-rs#557", "microsoft/CCF#5630"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| rules.back_up = backtrack_ignoring_match_index),
 };
 
@@ -270,7 +270,7 @@ pub(super) const SENDS_ENTRIES_WITH_CURRENT_TERM: Bug = Bug {
     section: "§5.3",
     properties: &[Property::LogMatching, Property::CommitDurability],
     seen: &["Hoverbear/old-raft-rs#99"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Driver(Driver::RestampsEntries),
 };
 
@@ -280,7 +280,7 @@ pub(super) const SKIPS_PREV_LOG_CHECK: Bug = Bug {
     section: "§5.3",
     properties: &[Property::LogMatching],
     seen: &["ktoso/akka-raft#32"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| rules.previous_matches = |_| true),
 };
 
@@ -295,7 +295,7 @@ pub(super) const DROPS_ENTRIES_OVER_BATCH_LIMIT: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &[],
-    hunted_in: BugCampaign::Mixed,
+    campaign: BugCampaign::Mixed,
     plant: BugInjection::Driver(Driver::TakesAsManyAsItSends),
 };
 
@@ -310,7 +310,7 @@ pub(super) const TRUNCATES_MATCHING_ENTRIES: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["zhebrak/raftos#26", "microsoft/CCF#5991", "lerna-stack/akka-entity-replication#152"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| rules.splice = truncate_after_prev_index),
 };
 

@@ -20,7 +20,7 @@ pub(super) const ACKNOWLEDGES_SNAPSHOT_BEFORE_SYNC: Bug = Bug {
     section: "figure 2",
     properties: &[Property::PersistBeforeSend],
     seen: &["ClickHouse/ClickHouse#111339"],
-    hunted_in: BugCampaign::Snapshots,
+    campaign: BugCampaign::Snapshots,
     plant: BugInjection::Driver(Driver::SnapshotsBeforeSync),
 };
 
@@ -30,7 +30,7 @@ pub(super) const COMPACTS_LOG_BEFORE_SNAPSHOT_IS_DURABLE: Bug = Bug {
     section: "§7",
     properties: &[Property::StateMachineSafety],
     seen: &["nats-io/nats-server#7043", "databendlabs/openraft#437"],
-    hunted_in: BugCampaign::Snapshots,
+    campaign: BugCampaign::Snapshots,
     plant: BugInjection::Driver(Driver::CompactsBeforeSnapshot),
 };
 
@@ -40,7 +40,7 @@ pub(super) const TRUNCATES_LOG_IN_SEPARATE_WRITE: Bug = Bug {
     section: "figure 13",
     properties: &[Property::LogMatching, Property::StateMachineSafety, Property::LeaderCompleteness],
     seen: &["prisma-risk/tsoracle#260"],
-    hunted_in: BugCampaign::Disorder,
+    campaign: BugCampaign::Disorder,
     plant: BugInjection::Driver(Driver::CutsTailApart),
 };
 
@@ -50,7 +50,7 @@ pub(super) const FORGETS_SNAPSHOT_TERM: Bug = Bug {
     section: "§5.4.1",
     properties: &[Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &["eBay/NuRaft#668"],
-    hunted_in: BugCampaign::Snapshots,
+    campaign: BugCampaign::Snapshots,
     plant: BugInjection::Rule(|rules| rules.log_up_to_date = up_to_date_ignoring_snapshot),
 };
 
@@ -65,7 +65,7 @@ pub(super) const SNAPSHOT_DISCARDS_MATCHING_SUFFIX: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["etcd-io/etcd#1763", "etcd-io/etcd#1837", "camunda/camunda#6092"],
-    hunted_in: BugCampaign::Snapshots,
+    campaign: BugCampaign::Snapshots,
     plant: BugInjection::Rule(|rules| {
         rules.install = |view| install(view).map(|_| Install { keep_tail: false });
     }),
@@ -77,7 +77,7 @@ pub(super) const SNAPSHOT_KEEPS_CONFLICTING_SUFFIX: Bug = Bug {
     section: "§7",
     properties: &[Property::LogMatching],
     seen: &["hashicorp/raft#704"],
-    hunted_in: BugCampaign::Snapshots,
+    campaign: BugCampaign::Snapshots,
     plant: BugInjection::Rule(|rules| {
         rules.install = |view| install(view).map(|_| Install { keep_tail: true });
     }),
@@ -95,7 +95,7 @@ pub(super) const INSTALLS_OLD_SNAPSHOT: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["databendlabs/openraft#543"],
-    hunted_in: BugCampaign::Snapshots,
+    campaign: BugCampaign::Snapshots,
     plant: BugInjection::Rule(|rules| rules.install = install_any_snapshot),
 };
 
@@ -105,7 +105,7 @@ pub(super) const REAPPENDS_COMPACTED_ENTRIES: Bug = Bug {
     section: "§5.3",
     properties: &[Property::LogMatching, Property::CommitDurability, Property::StateMachineSafety],
     seen: &["RedisLabs/raft#49"],
-    hunted_in: BugCampaign::Snapshots,
+    campaign: BugCampaign::Snapshots,
     plant: BugInjection::Rule(|rules| {
         rules.splice = |view| reappend_compacted_entries(view).or_else(|| splice(view));
     }),
@@ -117,7 +117,7 @@ pub(super) const MIXES_CHUNKS_OF_TWO_SNAPSHOTS: Bug = Bug {
     section: "figure 13",
     properties: &[Property::StateMachineSafety],
     seen: &["smg-project/smg#837"],
-    hunted_in: BugCampaign::Snapshots,
+    campaign: BugCampaign::Snapshots,
     plant: BugInjection::Rule(|rules| {
         rules.arrived =
             |_, partial_snapshot| partial_snapshot.map_or(0, |partial_snapshot| partial_snapshot.arrived)
@@ -132,7 +132,7 @@ pub(super) const NEVER_RESENDS_SNAPSHOT_CHUNKS: Bug = Bug {
     section: "figure 13",
     properties: &[Property::Progress],
     seen: &["logcabin/logcabin#174"],
-    hunted_in: BugCampaign::Snapshots,
+    campaign: BugCampaign::Snapshots,
     plant: BugInjection::Rule(|rules| rules.resume_at = u32::max),
 };
 
@@ -142,7 +142,7 @@ pub(super) const RESTORES_ONLY_OWN_SNAPSHOTS: Bug = Bug {
     section: "§7",
     properties: &[Property::StateMachineSafety],
     seen: &[],
-    hunted_in: BugCampaign::Mixed,
+    campaign: BugCampaign::Mixed,
     plant: BugInjection::Driver(Driver::RestoresOnlyItsOwn),
 };
 
@@ -152,7 +152,7 @@ pub(super) const SKIPS_SNAPSHOT_RESTORE_ON_RESTART: Bug = Bug {
     section: "§7",
     properties: &[Property::StateMachineSafety],
     seen: &["fluree/raft#6"],
-    hunted_in: BugCampaign::Snapshots,
+    campaign: BugCampaign::Snapshots,
     plant: BugInjection::Driver(Driver::RestoresNothingAtStart),
 };
 
@@ -162,7 +162,7 @@ pub(super) const SNAPSHOT_STATE_NEWER_THAN_ITS_INDEX: Bug = Bug {
     section: "§7",
     properties: &[Property::StateMachineSafety],
     seen: &["deventlab/d-engine#418"],
-    hunted_in: BugCampaign::Snapshots,
+    campaign: BugCampaign::Snapshots,
     plant: BugInjection::Driver(Driver::SendsNewerState),
 };
 
@@ -172,7 +172,7 @@ pub(super) const COMPACTS_UNAPPLIED_ENTRIES: Bug = Bug {
     section: "§7",
     properties: &[Property::CommitDurability, Property::StateMachineSafety],
     seen: &["etcd-io/etcd#8091"],
-    hunted_in: BugCampaign::Snapshots,
+    campaign: BugCampaign::Snapshots,
     plant: BugInjection::Rule(|rules| rules.snapshot_up_to = |state| state.log.last_index()),
 };
 
@@ -182,7 +182,7 @@ pub(super) const SNAPSHOT_OMITS_CLIENT_SESSIONS: Bug = Bug {
     section: "§8",
     properties: &[Property::ExactlyOnce, Property::StateMachineSafety, Property::Linearizability],
     seen: &["KanishJebaMathewM/Truxify#15677"],
-    hunted_in: BugCampaign::Snapshots,
+    campaign: BugCampaign::Snapshots,
     plant: BugInjection::Driver(Driver::SnapshotsWithoutSessions),
 };
 

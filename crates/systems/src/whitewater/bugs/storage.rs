@@ -14,7 +14,7 @@ pub(super) const ACCEPTS_TORN_RECORD: Bug = Bug {
     section: "figure 2",
     properties: &[Property::LogMatching, Property::StateMachineSafety],
     seen: &["hashicorp/raft-wal#10"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Driver(Driver::AcceptsTornRecords),
 };
 
@@ -24,7 +24,7 @@ pub(super) const APPLIES_UNCOMMITTED_LOG_ON_RESTART: Bug = Bug {
     section: "figure 2",
     properties: &[Property::StateMachineSafety],
     seen: &["goraft/raft#69"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Driver(Driver::AppliesLogAtStart),
 };
 
@@ -34,7 +34,7 @@ pub(super) const LEADER_COUNTS_OWN_UNSYNCED_ENTRY: Bug = Bug {
     section: "thesis §10.2.1",
     properties: &[Property::CommitDurability, Property::AcknowledgedMeansKept],
     seen: &["deventlab/d-engine#329"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| rules.own_match_index = |state, _| state.log.last_index()),
 };
 
@@ -50,7 +50,7 @@ pub(super) const ACKNOWLEDGES_ENTRIES_BEFORE_FSYNC: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["tikv/tikv#994", "yugabyte/yugabyte-db#32875", "cloud-software-foundation/c5#263"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Driver(Driver::EntriesBeforeSync),
 };
 
@@ -60,7 +60,7 @@ pub(super) const REPLIES_BEFORE_PERSISTING_VOTE: Bug = Bug {
     section: "figure 2",
     properties: &[Property::PersistBeforeSend, Property::OneVoteATerm, Property::ElectionSafety],
     seen: &["robustmq/robustmq#2039", "NodeDB-Lab/nodedb#161"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Driver(Driver::VotesBeforeSync),
 };
 
@@ -70,7 +70,7 @@ pub(super) const IGNORES_WRITE_ERRORS: Bug = Bug {
     section: "figure 2",
     properties: &[Property::PersistBeforeSend, Property::CommitDurability, Property::AcknowledgedMeansKept],
     seen: &["dotnet/dotNext#100", "deventlab/d-engine#404"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Driver(Driver::IgnoresWriteErrors),
 };
 
@@ -80,7 +80,7 @@ pub(super) const NEVER_STORES_VOTE: Bug = Bug {
     section: "figure 2",
     properties: &[Property::PersistBeforeSend, Property::OneVoteATerm, Property::ElectionSafety],
     seen: &["stateIs0/lu-raft-kv#33", "bakwc/PySyncObj#84"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Driver(Driver::NeverStoresVote),
 };
 
@@ -90,7 +90,7 @@ pub(super) const TRUNCATION_NOT_PERSISTED: Bug = Bug {
     section: "§5.3",
     properties: &[Property::LogMatching, Property::StateMachineSafety, Property::LeaderCompleteness],
     seen: &["etcd-io/etcd#22442"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Driver(Driver::ResurrectsTruncated),
 };
 
@@ -100,7 +100,7 @@ pub(super) const SKIPS_LOG_REPLAY_ON_RESTART: Bug = Bug {
     section: "figure 2",
     properties: &[Property::StateMachineSafety],
     seen: &["MartinKalema/horizontal-scaling-convex#145"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Driver(Driver::SkipsReplay),
 };
 
@@ -110,7 +110,7 @@ pub(super) const ASSUMES_FSYNC_COVERS_LATER_WRITES: Bug = Bug {
     section: "thesis §10.2.1",
     properties: &[Property::CommitDurability, Property::AcknowledgedMeansKept],
     seen: &["etcd-io/etcd#1809"],
-    hunted_in: BugCampaign::Small,
+    campaign: BugCampaign::Small,
     plant: BugInjection::Driver(Driver::SyncCoversLaterWrites),
 };
 
@@ -120,6 +120,6 @@ pub(super) const WRITES_ENTRIES_SEPARATELY: Bug = Bug {
     section: "figure 2",
     properties: &[Property::LogMatching, Property::StateMachineSafety, Property::LeaderCompleteness],
     seen: &[],
-    hunted_in: BugCampaign::Disorder,
+    campaign: BugCampaign::Disorder,
     plant: BugInjection::Driver(Driver::WritesEntriesApart),
 };

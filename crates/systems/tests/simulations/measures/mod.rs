@@ -7,7 +7,7 @@ use crate::runs::run_plan;
 use std::collections::BTreeMap;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::draws::{Key, KeyPurpose};
-use whitewater_scenario::measure::{Histogram, Measure, Measurements};
+use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
@@ -40,7 +40,7 @@ fn stormy_scenario(system: &str, clients: &str, loss: f64, other_fault: &str) ->
 
 /// Returns the samples of each measure.
 fn assert_equals_reference(plan: &Plan, verdict: &Verdict, case: &str) -> BTreeMap<&'static str, Vec<u64>> {
-    let measured = verdict.measures.histograms;
+    let measured = &verdict.measures.histograms;
     let expected = reference::samples(plan, verdict, 120 * MS, true);
     assert_eq!(measured.len(), expected.len());
     for (measure, histogram) in measured {
@@ -70,7 +70,7 @@ fn every_measure_equals_a_slow_computation_from_the_trace() {
             let verdict = run_plan(scenario.plan(seed), &settings);
             let untraced_verdict =
                 run_plan(scenario.plan(seed), &Settings { checks: false, ..Settings::default() });
-            let [measured, untraced] = [&verdict, &untraced_verdict].map(|run| run.measures.histograms);
+            let [measured, untraced] = [&verdict, &untraced_verdict].map(|run| &run.measures.histograms);
             assert_eq!(measured, untraced, "{system} {pace} {seed}");
             let expected =
                 assert_equals_reference(&scenario.plan(seed), &verdict, &format!("{system} {pace} {seed}"));

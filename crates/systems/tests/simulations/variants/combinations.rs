@@ -15,7 +15,7 @@ use whitewater_scenario::draws::mix;
 use whitewater_scenario::plan::{Action, AdminRequest, CrashMode, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::verdict::{EarlyEnd, is_unmet_cause};
+use whitewater_sim::verdict::is_unmet_cause;
 
 const CAMPAIGN_NAMES: [&str; 12] = [
     "aftermath",
@@ -87,26 +87,22 @@ fn combined_variants_pass_the_campaigns_with_duplicates_and_crashes_inside_steps
 
 /// The variants rely on disks that keep their data and its order, and on clocks that do not jump.
 fn is_within_fault_model(plan: &Plan) -> bool {
-    let scripted_actions = timeline_actions(plan).map(|entry| entry.action);
-    let mut actions = scripted_actions.chain(chaos_actions(plan).map(|(_, action)| action));
     plan.disk.crash_leaves != CrashMode::Any
-        && !actions.any(|action| {
+        && !plan.actions().any(|action| {
             action.may_lose_state_undetected()
                 || matches!(
                     action,
                     Action::Jump(..)
-                        | Action::Administer(
-                            _,
-                            AdminRequest::Wipe(_) | AdminRequest::Restore(_) | AdminRequest::ReplaceDisk
-                        )
+                        | Action::Wipe(..)
+                        | Action::Restore(..)
+                        | Action::Administer(_, AdminRequest::ReplaceDisk)
                 )
         })
 }
 
 /// Leaves out the variants that cannot serve in this scenario, and gives others the time that the manual advises.
 fn fit_to_scenario(variants: &mut Vec<Variant>, plan: &mut Plan) {
-    let standing_actions =
-        || timeline_actions(plan).filter(|entry| entry.entry.standing).map(|entry| entry.action);
+    let standing_actions = || plan.timeline.iter().filter(|entry| entry.standing).map(|entry| &entry.action);
     let has_standing_fault = standing_actions().next().is_some();
     let has_stalled_disk = standing_actions().any(|action| matches!(action, Action::StallDisk(_)));
     variants.retain(|variant| {

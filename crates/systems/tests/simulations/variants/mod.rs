@@ -169,7 +169,7 @@ fn correct_variants_of_raft_survive_partial_writes() {
             let crash_mode = if seed % 3 == 0 { CrashMode::Nothing } else { CrashMode::Some };
             let mut plan = with_partial_writes(plan_with_variants(campaign, seed, variants), crash_mode);
             for chaos in &mut plan.chaos {
-                chaos.pick.retain(|fault_choice| !matches!(fault_choice.act, Action::Jump(..)));
+                chaos.pick.retain(|fault_choice| !matches!(fault_choice.action, Action::Jump(..)));
             }
             failures.extend(run_and_describe_failure(plan, variants));
         }

@@ -1,7 +1,7 @@
 //! The links from a client's request to the log, and from a quorum to the reply (§5.3, §8).
 
 use super::{Chain, Detail, MissingLink};
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::recording::indexed_trace::is_receipt_of;
 use crate::recording::node_history::NodeState;
 use crate::why::facts::Fact::NeverSince;
@@ -81,13 +81,13 @@ impl Chain<'_> {
             log.get(*entry_index as usize - 1).is_some_and(|entry| entry.term == state.term)
         };
         let index = (state.commit_index + 1..index).find(is_from_leader_term).unwrap_or(index);
-        let replica_mask_at = |time_point: Moment| {
-            let match_indexes = self.run.acked_indexes(leader, state.term, time_point);
+        let replica_mask_at = |frame: FrameIndex| {
+            let match_indexes = self.run.acked_indexes(leader, state.term, frame);
             let acked_mask = match_indexes
                 .iter()
                 .filter(|(_, acked_index)| *acked_index >= index)
                 .fold(0, |node_mask, (node, _)| node_mask | node.bit());
-            acked_mask | recording.stored_entry(leader, index, time_point).map_or(0, |_| leader.bit())
+            acked_mask | recording.stored_entry(leader, index, frame).map_or(0, |_| leader.bit())
         };
         // The set of nodes that hold the entry only grows while this node leads, so a binary search finds
         // the first step at which they form a quorum.
@@ -97,22 +97,19 @@ impl Chain<'_> {
                 (past_state.life, past_state.members) == (state.life, state.members)
             })
             .unwrap_or(0);
-        let time_points: Vec<Moment> = self
-            .run
-            .step_end_time_points(leader)
-            .filter(|time_point| *time_point >= config_adopted_at)
-            .collect();
-        let first_quorum_index = time_points.partition_point(|time_point| {
-            !self.run.is_quorum(QuorumKind::Commit, state.members, replica_mask_at(*time_point))
+        let frames: Vec<FrameIndex> =
+            self.run.step_end_frames(leader).filter(|frame| *frame >= config_adopted_at).collect();
+        let first_quorum_index = frames.partition_point(|frame| {
+            !self.run.is_quorum(QuorumKind::Commit, state.members, replica_mask_at(*frame))
         });
-        let time_point = time_points.get(first_quorum_index).copied().unwrap_or(self.end);
+        let frame = frames.get(first_quorum_index).copied().unwrap_or(self.end);
         let text = format!(
             "{leader} leaves entry {index} from its term uncommitted, although a quorum ({}) has it from here on",
-            format_nodes(replica_mask_at(time_point))
+            format_nodes(replica_mask_at(frame))
         );
         // A leader may commit a little later, such as at its next tick.
-        let has_waited = self.run.time_between(time_point, self.end) > recording.election_timeout_min();
-        let (pos, _) = recording.step_event(leader, time_point).filter(|_| has_waited)?;
+        let has_waited = self.run.time_between(frame, self.end) > recording.election_timeout_min();
+        let (pos, _) = recording.step_event(leader, frame).filter(|_| has_waited)?;
         Some(MissingLink::new(pos, "§5.3", text).with(Detail::IgnoredReply))
     }
 
@@ -123,7 +120,7 @@ impl Chain<'_> {
         let commit_when_sent = |pos| {
             Some(
                 recording
-                    .state(leader, recording.moment_before(recording.trace().send_pos(pos)?))
+                    .state(leader, recording.frame_before(recording.trace().send_pos(pos)?))
                     .commit_index,
             )
         };
@@ -131,7 +128,7 @@ impl Chain<'_> {
             is_receipt_of(request, "AppendEntries")
                 && (request.peer, Term::from(request.term)) == (leader, term)
                 && self.run.fields.read(request).covers(commit_index + 1)
-                && recording.state(peer, recording.moment_before(pos)).commit_index == commit_index
+                && recording.state(peer, recording.frame_before(pos)).commit_index == commit_index
                 && commit_when_sent(pos) > Some(commit_index)
                 && recording
                     .trace()
@@ -193,7 +190,7 @@ impl Chain<'_> {
             });
         if was_free_to_apply
             && !is_applied
-            && self.run.inbox_idle_time(node, unapplied_since.max(disk_log_change.moment), self.end)
+            && self.run.inbox_idle_time(node, unapplied_since.max(disk_log_change.frame), self.end)
                 > recording.election_timeout_max
         {
             let (commit_index, index) =
@@ -217,7 +214,7 @@ impl Chain<'_> {
         let (request_pos, _) =
             requests(RecordKind::Requested, since).find(|(_, request)| *request == last)?;
         let (pos, _) = requests(RecordKind::Applied, request_pos).find(|(_, request)| *request == last)?;
-        let waited = self.run.inbox_idle_time(leader, self.recording.moment_after(pos), self.end);
+        let waited = self.run.inbox_idle_time(leader, self.recording.frame_after(pos), self.end);
         self.unanswered_apply(pos).filter(|_| waited > self.recording.election_timeout_max)
     }
 
@@ -230,8 +227,8 @@ impl Chain<'_> {
         let mut applies = Vec::new();
         for (pos, record) in self.records_of(node, last_reply.map_or(self.since, |(pos, _)| pos)) {
             let Some(request) = record.event().request() else { continue };
-            let [before, after] = [self.recording.moment_before(pos), self.recording.moment_after(pos)]
-                .map(|moment| self.recording.state(node, moment));
+            let [before, after] = [self.recording.frame_before(pos), self.recording.frame_after(pos)]
+                .map(|frame| self.recording.state(node, frame));
             if before.role != Role::Leader || after.role != Role::Leader {
                 continue;
             }

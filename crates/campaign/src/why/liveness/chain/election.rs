@@ -1,7 +1,7 @@
 //! The links from a timeout to a leader (§5.2).
 
 use super::{Chain, Detail, MissingLink};
-use crate::recording::Moment;
+use crate::recording::FrameIndex;
 use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, is_send_of, is_sent};
 use crate::recording::node_history::NodeState;
 use crate::text::role_name;
@@ -20,8 +20,8 @@ impl Chain<'_> {
     /// timer. A leader needs a heartbeat timer, and any other voter needs an election timer (§5.2).
     pub(super) fn timer(&self, node: NodeId) -> Option<MissingLink> {
         let recording = self.recording;
-        let has_no_timer = |time_point: Moment| {
-            let timers = recording.timers(node, time_point);
+        let has_no_timer = |frame: FrameIndex| {
+            let timers = recording.timers(node, frame);
             timers.election.is_none() && timers.interval.is_none()
         };
         let state = recording.state(node, self.end);
@@ -29,17 +29,16 @@ impl Chain<'_> {
         if is_sole_leader || !has_no_timer(self.end) || !self.run.is_voter_at_end(node) {
             return None;
         }
-        let no_timer_time_point = self
+        let no_timer_frame = self
             .run
-            .step_end_time_points(node)
+            .step_end_frames(node)
             .rev()
-            .take_while(|time_point| has_no_timer(*time_point))
-            .filter(|time_point| recording.step_event(node, *time_point).is_some())
+            .take_while(|frame| has_no_timer(*frame))
+            .filter(|frame| recording.step_event(node, *frame).is_some())
             .last()
-            .filter(|no_timer_time_point| !self.run.may_await_custom_timer(*no_timer_time_point))?;
-        let no_timer_time_point =
-            self.step_down_without_timer(node, no_timer_time_point).unwrap_or(no_timer_time_point);
-        let state_without_timer = recording.state(node, no_timer_time_point);
+            .filter(|no_timer_frame| !self.run.may_await_custom_timer(*no_timer_frame))?;
+        let no_timer_frame = self.step_down_without_timer(node, no_timer_frame).unwrap_or(no_timer_frame);
+        let state_without_timer = recording.state(node, no_timer_frame);
         let timer_name = if state_without_timer.role == Role::Leader { "heartbeat" } else { "election" };
         let topic =
             if state_without_timer.role == Role::Leader { LineTopic::Election } else { LineTopic::Vote };
@@ -48,27 +47,26 @@ impl Chain<'_> {
             After(State::Role(state_without_timer.role)),
             After(State::Term(state_without_timer.term))
         );
-        let (pos, _) = recording.step_event(node, no_timer_time_point)?;
+        let (pos, _) = recording.step_event(node, no_timer_frame)?;
         Some(MissingLink::new(pos, "§5.2", text).about(topic))
     }
 
     /// Finds the step in which `node` stopped leading, if only its last heartbeat timer ran from then until `end`.
-    fn step_down_without_timer(&self, node: NodeId, end: Moment) -> Option<Moment> {
+    fn step_down_without_timer(&self, node: NodeId, end: FrameIndex) -> Option<FrameIndex> {
         let recording = self.recording;
-        let earlier =
-            || self.run.step_end_time_points(node).rev().skip_while(|time_point| *time_point >= end);
+        let earlier = || self.run.step_end_frames(node).rev().skip_while(|frame| *frame >= end);
         // A node that counts ticks needs no other timer, so the step that omits the next tick is the faulty one.
-        earlier().find(|time_point| recording.timers(node, *time_point).election.is_some())?;
+        earlier().find(|frame| recording.timers(node, *frame).election.is_some())?;
         let timers = recording.timers(node, earlier().next()?);
         let mut step_down = None;
-        for time_point in earlier().filter(|_| timers.election.is_none()) {
-            if recording.state(node, time_point).role == Role::Leader {
-                return step_down.filter(|_| recording.timers(node, time_point) == timers);
+        for frame in earlier().filter(|_| timers.election.is_none()) {
+            if recording.state(node, frame).role == Role::Leader {
+                return step_down.filter(|_| recording.timers(node, frame) == timers);
             }
-            if recording.timers(node, time_point) != timers {
+            if recording.timers(node, frame) != timers {
                 break;
             }
-            step_down = Some(time_point);
+            step_down = Some(frame);
         }
         None
     }
@@ -79,12 +77,12 @@ impl Chain<'_> {
     pub(super) fn vote_requests(&self, node: NodeId) -> Option<MissingLink> {
         let recording = self.recording;
         let NodeState { members, last_applied, commit_index, .. } = recording.state(node, self.end);
-        let config_adopted_time_point = recording
+        let config_adopted_frame = recording
             .history(node)
             .state_matches_since(self.end, |state| state.up && state.members == members)?;
         let node_records = || {
             self.run
-                .records(self.since.max(recording.trace_len(config_adopted_time_point)), usize::MAX)
+                .records(self.since.max(recording.trace_len(config_adopted_frame)), usize::MAX)
                 .filter(|(_, record)| record.node == node)
         };
         // Some Raft implementations do not campaign until they have applied all committed entries.
@@ -128,7 +126,7 @@ impl Chain<'_> {
                 sent_requests.fold(node.bit(), |node_mask, (_, record)| node_mask | record.peer.bit());
             if self.run.is_quorum(QuorumKind::Election, members, live_voter_mask)
                 && !self.run.is_quorum(QuorumKind::Election, members, contacted_voter_mask & live_voter_mask)
-                && self.run.is_leaderless(recording.moment_before(first_pos))
+                && self.run.is_leaderless(recording.frame_before(first_pos))
             {
                 // With priorities, a node lets some timeouts pass, and may have campaigned after the deadline.
                 let remedy =
@@ -152,22 +150,20 @@ impl Chain<'_> {
     /// has been no leader recently, the request's term is not stale, and the candidate's log is at
     /// least as up-to-date as the voter's.
     pub(super) fn should_grant_vote(&self, pos: usize) -> bool {
-        let (recording, request, time_point) =
-            (self.recording, self.run.record_at(pos), self.recording.moment_before(pos));
-        let log_end_of = |node| self.run.last_log_ids_around_step(node, time_point)[1];
+        let (recording, request, frame) =
+            (self.recording, self.run.record_at(pos), self.recording.frame_before(pos));
+        let log_end_of = |node| self.run.last_log_ids_around_step(node, frame)[1];
         let cutoff_time = request
             .time
             .saturating_sub(recording.election_timeout_min().saturating_mul(MIN_FAILED_ATTEMPTS as u64));
-        let cutoff_time_point =
-            recording.moments().partition_point(|time_point_info| time_point_info.time < cutoff_time);
+        let cutoff_frame = recording.frames().partition_point(|frame_info| frame_info.time < cutoff_time);
         // In its own term, the voter may have voted already.
-        let min_term = recording.state(request.node, time_point).term
-            + Term::from(is_receipt_of(request, "RequestVote"));
+        let min_term =
+            recording.state(request.node, frame).term + Term::from(is_receipt_of(request, "RequestVote"));
         Term::from(request.term) >= min_term
             && log_end_of(request.peer) >= log_end_of(request.node)
-            && recording.state(request.node, cutoff_time_point).life
-                == recording.state(request.node, time_point).life
-            && self.run.is_leaderless(cutoff_time_point)
+            && recording.state(request.node, cutoff_frame).life == recording.state(request.node, frame).life
+            && self.run.is_leaderless(cutoff_frame)
     }
 
     /// Finds a node that keeps denying pre-votes that it should grant.
@@ -185,12 +181,12 @@ impl Chain<'_> {
         positions.reverse();
         let pos = self.run.first_of_sustained_failures(&positions)?;
         let candidate = self.run.record_at(pos).peer;
-        let time_point = self.recording.moment_before(pos);
+        let frame = self.recording.frame_before(pos);
         let decision = format!("{node} does not grant {candidate} a pre-vote");
         let text = format!(
             "{decision}, although there is no leader; its log {}, {candidate}'s {}{}",
-            format_log_end(self.recording.last_log_id(node, time_point)),
-            format_log_end(self.recording.last_log_id(candidate, time_point)),
+            format_log_end(self.recording.last_log_id(node, frame)),
+            format_log_end(self.recording.last_log_id(candidate, frame)),
             self.run.unknown_sender_clause(pos)
         );
         Some(MissingLink::new(pos, "thesis §9.6", text).about(LineTopic::Vote).with(Detail::Vote(decision)))
@@ -234,20 +230,20 @@ impl Chain<'_> {
         if let Some(pos) = self
             .run
             .first_of_sustained_failures(&positions)
-            .filter(|pos| self.run.is_leaderless(recording.moment_before(*pos)))
+            .filter(|pos| self.run.is_leaderless(recording.frame_before(*pos)))
         {
             let (vote_label, expected_action_text, paper_section) =
                 match is_receipt_of(self.run.record_at(pos), "PreVoteReply") {
                     true => ("pre-votes", "start an election", "thesis §9.6"),
                     false => ("votes", "become leader", "§5.2"),
                 };
-            let time_point = recording.moment_before(pos);
+            let frame = recording.frame_before(pos);
             let voter_mask = ignored_quorums[0].1;
             let tally_text = self.run.describe_quorum_tally(
                 QuorumKind::Election,
                 vote_label,
-                (node, time_point),
-                self.run.config_for_counting_quorum(QuorumKind::Election, node, time_point, voter_mask),
+                (node, frame),
+                self.run.config_for_counting_quorum(QuorumKind::Election, node, frame, voter_mask),
                 voter_mask,
             );
             let text = format!("{node} has a quorum {tally_text} but does not {expected_action_text}");
@@ -281,7 +277,7 @@ impl Chain<'_> {
             "{node} times out and {result}; it must become leader, because its own vote is a quorum of {members}"
         );
         self.run
-            .is_leaderless(recording.moment_before(pos))
+            .is_leaderless(recording.frame_before(pos))
             .then(|| MissingLink::new(pos, section, text).about(LineTopic::Vote))
     }
 }

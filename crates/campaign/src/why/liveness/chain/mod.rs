@@ -9,7 +9,7 @@ mod election;
 mod replication;
 mod requests;
 
-use crate::recording::{Moment, Recording};
+use crate::recording::{FrameIndex, Recording};
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::facts::Sentence;
 use whitewater_check::observe::Role;
@@ -61,7 +61,7 @@ pub(super) struct Chain<'a> {
     run: &'a Explainer<'a>,
     recording: &'a Recording,
     since: usize,
-    end: Moment,
+    end: FrameIndex,
 }
 
 /// Whom a link is up to.
@@ -75,7 +75,7 @@ enum Link<'a> {
 impl<'a> Chain<'a> {
     /// The chain from the trace position `since` on.
     pub(super) fn new(run: &'a Explainer<'a>, since: usize) -> Self {
-        Self { run, recording: run.recording, since, end: run.recording.moments().len() - 1 }
+        Self { run, recording: run.recording, since, end: run.recording.frames().len() - 1 }
     }
 
     pub(super) fn first_missing_link(&self) -> Option<MissingLink> {
@@ -130,9 +130,9 @@ impl<'a> Chain<'a> {
     fn elected_pos(&self, leader: NodeId) -> usize {
         let term = self.recording.state(leader, self.end).term;
         let history = self.recording.history(leader);
-        let moment =
+        let frame =
             history.state_matches_since(self.end, |state| (state.role, state.term) == (Role::Leader, term));
-        self.recording.trace_len(moment.expect("the node leads at the end").saturating_sub(1))
+        self.recording.trace_len(frame.expect("the node leads at the end").saturating_sub(1))
     }
 
     /// Returns the first of the misses that last until the end, if they are too many and too far apart for bad luck.
@@ -151,7 +151,7 @@ impl<'a> Chain<'a> {
     }
 
     fn describe_config_at(&self, node: NodeId, pos: usize) -> String {
-        let moment = self.recording.moment_before(pos);
-        self.run.describe_config(node, self.recording.state(node, moment).members, moment)
+        let frame = self.recording.frame_before(pos);
+        self.run.describe_config(node, self.recording.state(node, frame).members, frame)
     }
 }

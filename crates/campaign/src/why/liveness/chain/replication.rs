@@ -18,7 +18,7 @@ impl Chain<'_> {
     pub(super) fn heartbeats(&self, node: NodeId) -> Option<MissingLink> {
         let leaderships = self.leaderships(node);
         let last = leaderships.last()?;
-        let peers = self.run.peers(node, self.recording.moment_before(last.end));
+        let peers = self.run.peers(node, self.recording.frame_before(last.end));
         peers.filter(|peer| self.run.is_healthy_at_end(*peer)).find_map(|peer| {
             let mut silences =
                 Vec::from_iter(leaderships.iter().filter_map(|range| self.silence(node, peer, range)));
@@ -51,7 +51,7 @@ impl Chain<'_> {
     /// The step that should have ended the silence towards `peer` with which a leadership ends.
     fn silence(&self, leader: NodeId, peer: NodeId, leadership: &Range<usize>) -> Option<MissingLink> {
         let recording = self.recording;
-        let end = recording.moment_before(leadership.end);
+        let end = recording.frame_before(leadership.end);
         let own_records =
             |since| self.run.records(since, leadership.end).filter(move |(_, record)| record.node == leader);
         let added = recording
@@ -125,7 +125,7 @@ impl Chain<'_> {
         let mut records = self.run.records(last_data.map_or(start_pos, |(pos, _)| pos + 1), usize::MAX);
         let idle_heartbeat = records.find(|(pos, record)| {
             let Some(prev_index) = self.run.fields.read(record).prev_index() else { return false };
-            let last_index = || recording.state(leader, recording.moment_before(*pos)).last_index;
+            let last_index = || recording.state(leader, recording.frame_before(*pos)).last_index;
             is_to_peer(record) && peer_last_index.max(prev_index) < last_index()
         });
         let (pos, _) = idle_heartbeat?;
@@ -135,7 +135,7 @@ impl Chain<'_> {
                 .then(|| reply.granted() == Some(true))
         })?;
         // A follower that is busy with a snapshot may need that long.
-        let idle_time = self.run.inbox_idle_time(peer, recording.moment_before(pos), self.end);
+        let idle_time = self.run.inbox_idle_time(peer, recording.frame_before(pos), self.end);
         if idle_time <= STALL_ELECTION_TIMEOUTS * recording.election_timeout_min() {
             return None;
         }
@@ -184,9 +184,9 @@ impl Chain<'_> {
         let (pos, entries) = self.repeated_entries(leader, peer)?;
         let acks = Vec::from_iter(self.acks(leader, peer, pos));
         let is_durable = |arrival_pos| {
-            let moment = self.recording.moment_before(arrival_pos);
+            let frame = self.recording.frame_before(arrival_pos);
             let last = entries.end - 1;
-            self.recording.stored_entry(peer, last, moment) == self.recording.entry(leader, last, moment)
+            self.recording.stored_entry(peer, last, frame) == self.recording.entry(leader, last, frame)
         };
         let answers_entries = |arrival_pos| {
             let request = self.recording.trace().step_start(self.run.record_at(arrival_pos).cause);

@@ -14,7 +14,7 @@ const RPC_REQUEST_NAMES: [&str; 5] =
 impl Chain<'_> {
     /// Finds a node whose requests to running nodes keep carrying an earlier term than its own, so that they are rejected (§5.1).
     pub(super) fn term_of_requests(&self, node: NodeId) -> Option<MissingLink> {
-        let own_term = |pos: usize| self.recording.state(node, self.recording.moment_before(pos)).term;
+        let own_term = |pos: usize| self.recording.state(node, self.recording.frame_before(pos)).term;
         let is_up = |peer| self.recording.state(peer, self.end).up;
         let pos = RPC_REQUEST_NAMES.into_iter().find_map(|name| {
             // Term 0 means that the message does not expose its term, and the trace saturates a very large one.
@@ -79,7 +79,7 @@ impl Chain<'_> {
                 true => self.should_grant_vote(*pos),
                 false => {
                     Term::from(self.run.record_at(*pos).term)
-                        >= self.recording.state(node, self.recording.moment_before(*pos)).term
+                        >= self.recording.state(node, self.recording.frame_before(*pos)).term
                 }
             });
             // Ignore requests that arrived while the node had unsynced writes, because the reply may be waiting
@@ -110,7 +110,7 @@ impl Chain<'_> {
 
     /// Finds a node in a later term that keeps ignoring its leader, which so never learns of that term (§5.1).
     pub(super) fn later_term(&self, leader: NodeId, peer: NodeId) -> Option<MissingLink> {
-        let own_term = |pos: usize| self.recording.state(peer, self.recording.moment_before(pos)).term;
+        let own_term = |pos: usize| self.recording.state(peer, self.recording.frame_before(pos)).term;
         let pos = self.first_lasting_miss(peer, self.since, &|pos, record| {
             if record.peer != leader {
                 None
