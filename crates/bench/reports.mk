@@ -38,9 +38,9 @@ bench-baseline: ## compare the node with four libraries while mild faults last, 
 	cargo build --release --package whitewater-cli --features raft-rs,openraft
 	python3 crates/bench/benches/baseline.py $(TARGET)/release/whitewater >$(TARGET)/baseline.md
 	mv $(TARGET)/baseline.md reports/baseline.md
-bench-grid: ## compare the node with earlier ones on a grid of links and loads, and write the report; needs OLDER='COMMIT=PATH...'
+bench-grid: ## compare the node with the last release on a grid of links and loads, and write the report; needs RELEASED=PATH
 	cargo build --release --package whitewater-cli
-	python3 crates/bench/benches/node_grid.py $(TARGET)/release/whitewater $(OLDER) >$(TARGET)/node-grid.md
+	python3 crates/bench/benches/node_grid.py $(TARGET)/release/whitewater $(RELEASED) >$(TARGET)/node-grid.md
 	mv $(TARGET)/node-grid.md reports/node-grid.md
 bench-commands: ## measure shrinking and external programs, and write the report; needs Python, Go, Java and cc
 	cargo build --profile dist --package whitewater-cli

@@ -1,9 +1,8 @@
-"""Compares the node with those of earlier releases on a grid of links and loads, and prints a report in Markdown.
+"""Compares the node with that of the last release on a grid of links and loads, and prints a report in Markdown.
 
-Usage: node_grid.py path/to/whitewater NAME=path/to/older/whitewater...
+Usage: node_grid.py path/to/whitewater path/to/released/whitewater
 
-Exits with 1 if a cell is worse than the best older node by more than the limit and the noise. A slow link that reorders may be worse,
-but must not carry too many copies.
+Exits with 1 if a cell is worse by more than the limit and the noise. A slow link that reorders may be worse, but must not carry too many copies.
 """
 
 from __future__ import annotations
@@ -116,9 +115,8 @@ def compare(new: list[float], old: list[float]) -> tuple[float, float]:
 
 
 def main() -> None:
-    whitewater = str(Path(sys.argv[1]).resolve())
-    older = {name: str(Path(path).resolve()) for name, path in (argument.split("=", 1) for argument in sys.argv[2:])}
-    ratios: dict[tuple[str, str], list[float]] = {}
+    whitewater, released = (str(Path(path).resolve()) for path in sys.argv[1:])
+    ratios: dict[str, list[float]] = {}
     worse: list[str] = []
     copies: list[float] = []
     is_failed = False
@@ -127,34 +125,31 @@ def main() -> None:
         for cell in draw_cells():
             scenario.write_text(json.dumps(cell.scenario()), encoding="utf-8")
             new = measure(whitewater, scenario)
-            results = {name: measure(path, scenario) for name, path in older.items()}
+            old = measure(released, scenario)
             if cell.is_slow_and_reorders():
                 copies.append(statistics.mean(map(math.exp, new["link_bytes"])) / (cell.write_bytes * cell.writes_per_s * RUN_SECONDS))
             for key, title in MEASURES.items():
-                comparisons = {name: compare(new[key], old[key]) for name, old in results.items()}
-                for name, (ratio, _) in comparisons.items():
-                    ratios.setdefault((name, title), []).append(ratio)
-                ratio, at_least = max(comparisons.values())
+                ratio, at_least = compare(new[key], old[key])
+                ratios.setdefault(title, []).append(ratio)
                 is_failed |= at_least > LIMIT and not cell.is_slow_and_reorders()
                 if ratio > LIMIT:
                     worse.append(f"| {' | '.join(map(str, astuple(cell)))} | {title} | {ratio:.2f} | {at_least:.2f} |")
-    print(f"""# The node beside its earlier releases
+    print(f"""# The node beside the last release
 
 {CELLS} cells are drawn from a grid of latencies (1 to 150 ms), jitter, ordering, loss (up to 20%), link rates, sizes of a write, loads (up to 3,000 per second),
 pauses, and one or two followers, for both APIs. Each runs for {RUN_SECONDS} s of virtual time with {SEEDS} seeds and the service's default timeouts, and its faults last throughout.
 A ratio compares the geometric means over the seeds. It is above 1 where today's node is worse.
 
-`make bench-grid OLDER='COMMIT=PATH...'` writes this page. Each path is today's command, built with `crates/raft/src` and `crates/systems/src/whitewater` of that commit.
+`make bench-grid RELEASED=PATH` writes this page. The path is the `whitewater` command of the last release.
 
-| node of | measure | best ratio | geometric mean | worst ratio | cells better by {LIMIT} times | cells worse by {LIMIT} times |
-|---|---|--:|--:|--:|--:|--:|""")
-    for (name, title), values in ratios.items():
+| measure | best ratio | geometric mean | worst ratio | cells better by {LIMIT} times | cells worse by {LIMIT} times |
+|---|--:|--:|--:|--:|--:|""")
+    for title, values in ratios.items():
         counts = f"{sum(value < 1 / LIMIT for value in values)} | {sum(value > LIMIT for value in values)}"
-        print(f"| {name} | {title} | {min(values):.2f} | {statistics.geometric_mean(values):.2f} | {max(values):.2f} | {counts} |")
+        print(f"| {title} | {min(values):.2f} | {statistics.geometric_mean(values):.2f} | {max(values):.2f} | {counts} |")
     print(f"\nIn the {len(copies)} cells with a slow link that reorders, the busiest link carries on average up to {max(copies):.1f} times the data that was written.")
     if worse:
-        print("\nThese cells are worse than with the better of those nodes. The last column takes two standard errors off the ratio.")
-        print("Where a write takes longer than a heartbeat and the link is not ordered, the node sends copies until it has seen that heartbeats overtake the data.\n")
+        print("\nThese cells are worse. The last column takes two standard errors off the ratio.\n")
         print(f"| {' | '.join(field.name.replace('_', ' ') for field in fields(Cell))} | measure | ratio | at least |")
         print("|---" * (len(fields(Cell)) + 1) + "|--:|--:|")
         print("\n".join(worse))
