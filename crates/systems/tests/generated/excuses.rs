@@ -94,7 +94,12 @@ fn faults_that_a_correct_raft_survives_excuse_no_bug() {
     };
     let report = String::from_iter(results.iter().filter_map(describe));
     assert!(report.is_empty(), "\n{report}");
-    assert!(results.values().flatten().sum::<u64>() > 0 || (results.len() as u64) < SAMPLE_SIZE);
+    // The test is empty unless some bug stalls. A short sample may have none, so this goes on beyond it.
+    let has_stall = |result: &Result<u64, Finding>| result.as_ref().is_ok_and(|stall_count| *stall_count > 0);
+    assert!(
+        results.values().any(has_stall) || (0..SAMPLE_SIZE).any(|number| has_stall(&judge(number))),
+        "no planted bug stalls"
+    );
 }
 
 /// A file in which n1 leads first, and the recovery check begins with an election.
