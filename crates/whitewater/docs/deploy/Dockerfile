@@ -13,7 +13,7 @@ RUN archive="whitewater-$(uname -m)-unknown-linux-gnu.tar.gz" \
 FROM rust:1-slim-bookworm AS command
 # TO CHANGE, without a release: OWNER/whitewater is Whitewater's repository, and COMMIT is the version to pin.
 RUN cargo install --locked --profile dist --git https://github.com/OWNER/whitewater --rev COMMIT --root /installed whitewater-cli
-# For a crate from `whitewater init --git URL`, use these two lines instead:
+# For a crate from `whitewater new NAME --language rust --git URL`, use these two lines instead:
 #   COPY . /project
 #   RUN cargo install --locked --path /project --root /installed --config profile.release.debug-assertions=true --config profile.release.overflow-checks=true && mv /installed/bin/* /installed/bin/whitewater
 

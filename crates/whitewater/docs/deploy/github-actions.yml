@@ -52,7 +52,7 @@ jobs:
         if: env.RELEASE == ''
         run: echo "version=$(rustc --version | cut -d' ' -f2)" >>"$GITHUB_OUTPUT"
       # A cache is never updated, so a new Rust needs a new key.
-      - uses: actions/cache@v5
+      - uses: actions/cache@v6
         if: env.RELEASE == ''
         with:
           path: |
