@@ -25,6 +25,10 @@ const CHAPTERS: [&str; 10] = [
     "Capacity",
 ];
 
+/// The titles of the types whose values can nearly always be random. The introduction says so once, and the
+/// reference marks the exceptions as fixed.
+const USUALLY_RANDOM_TYPES: [&str; 5] = ["Byte rate", "Clock rate", "Duration", "Probability", "Size"];
+
 /// Renders the Markdown reference for a schema whose definitions are under `$defs`.
 #[must_use]
 pub fn reference(schema: &Value) -> String {
@@ -94,7 +98,10 @@ fn render_chapter(schema: &Value) -> String {
 
 /// Renders a definition as a list item, with its fields or values below it.
 fn render_item(title: &str, schema: &Value) -> String {
-    let mut text = format!("- <a id=\"{}\"></a>**{title}.** {}\n", anchor(title), summary(schema));
+    // For the arguments of one action, this sentence would only repeat the title and the heading of the list.
+    let repeated_title = format!("The arguments of `{}`.", title.to_lowercase().replace(' ', "_"));
+    let about = format!(" {}", summary(schema)).replace(&format!(" {repeated_title}"), "");
+    let mut text = format!("- <a id=\"{}\"></a>**{title}.**{about}\n", anchor(title));
     let fields = field_rows(schema).map(|[name, kind, about]| [format!("{name}, {kind}"), about]);
     for [label, about] in fields.chain(value_rows(schema)) {
         text += &format!("  - {label}{}{about}\n", if about.is_empty() { "" } else { ": " });
@@ -173,14 +180,18 @@ fn markdown_table_of<const N: usize>(headings: [&str; N], rows: impl Iterator<It
 
 /// Describes the values that a schema allows.
 fn describe_type(schema: &Value) -> String {
-    if let Some(name) = schema["$ref"].as_str().and_then(definition_name) {
-        return format!("[{name}](#{})", anchor(name));
+    if let Some(title) = referenced_title(schema) {
+        let prefix = if USUALLY_RANDOM_TYPES.contains(&title) { "fixed " } else { "" };
+        return format!("{prefix}{}", link(title));
     }
     if let Some(constant) = schema.get("const") {
         return inline_code(constant);
     }
     if let Some(non_random_schema) = fixed_value_schema(schema) {
-        return format!("{} or [random](#random-values)", describe_type(non_random_schema));
+        return match referenced_title(non_random_schema) {
+            Some(title) if USUALLY_RANDOM_TYPES.contains(&title) => link(title),
+            _ => format!("{} or [random](#random-values)", describe_type(non_random_schema)),
+        };
     }
     let allowed_values: Vec<String> = match array_elements(&schema["enum"]) {
         [] => schema_alternatives(schema).iter().map(describe_type).collect(),
@@ -194,6 +205,14 @@ fn describe_type(schema: &Value) -> String {
         Some("boolean") => "boolean".to_owned(),
         Some(_) | None => "string".to_owned(),
     }
+}
+
+fn referenced_title(schema: &Value) -> Option<&str> {
+    schema["$ref"].as_str().and_then(definition_name)
+}
+
+fn link(title: &str) -> String {
+    format!("[{title}](#{})", anchor(title))
 }
 
 fn describe_array(schema: &Value) -> String {
