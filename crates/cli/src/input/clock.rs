@@ -43,7 +43,7 @@ fn is_real_time(scenario: &Scenario, is_built_in: bool) -> bool {
     let plan = scenario.plan(1);
     // Such a file relies on one particular run, and claims nothing about time.
     let is_saved_run = matches!(scenario.seeds(), Seeds::Fixed(_))
-        && !plan.measures.is_empty()
+        && plan.measures.is_empty()
         && plan.expect.iter().any(|expectation| matches!(expectation, Claim::Violates(_)));
     plan.timing.real_time.unwrap_or(!is_built_in && !is_saved_run)
 }
@@ -70,4 +70,24 @@ fn own_timing_settings(scenario: &Scenario) -> Vec<String> {
         settings.push(format!("heartbeat={}ms", (min_timeout / 3).div_ceil(1_000_000)));
     }
     settings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pinned_violation_keeps_the_scaled_clock_unless_it_measures_something() {
+        for (measures, is_real) in [("[]", false), (r#"["election_time"]"#, true)] {
+            let text = format!(
+                r#"{{ version: 1, name: "a", nodes: 3, run_for: "1s", seed: 1, seeds: "fixed", measure: {measures},
+                expect: [{{ violates: "log_matching" }}] }}"#
+            );
+            assert_eq!(
+                is_real_time(&Scenario::parse("a.json", &text).unwrap(), false),
+                is_real,
+                "{measures}"
+            );
+        }
+    }
 }

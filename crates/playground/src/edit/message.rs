@@ -35,7 +35,7 @@ impl MessageEdit {
         let send = send.ok_or("No message is sent at that point of the run.")?;
         // The debugger acts 1 ns after a stop. That must be strictly before the send, because an action
         // at the same time, such as a forced timeout, would run first and could send the message.
-        let stops = &debugger.stop_table().moments;
+        let stops = &debugger.stop_table().stops;
         let stop_index = stops.partition_point(|stop| stop.time + 1 < send.time).checked_sub(1);
         let stop_index = stop_index.ok_or("A message that is sent at the very start cannot be changed.")?;
         let filter = filter_for_last_send(send, &old_trace[stops[stop_index].noted..=self.sent]);

@@ -32,7 +32,7 @@ fn move_to_stop(debugger: &mut Debugger, stop_index: usize) {
 
 /// Moves to the first stop at which the trace has at least `record_count` records.
 fn move_past_records(debugger: &mut Debugger, record_count: usize) {
-    let stop_index = debugger.stop_table().moments.partition_point(|stop| stop.noted < record_count);
+    let stop_index = debugger.stop_table().stops.partition_point(|stop| stop.noted < record_count);
     move_to_stop(debugger, stop_index);
 }
 

@@ -5,8 +5,8 @@ use crate::explore::ExploreEvent;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::plan::{
-    Action, ClockPlan, CrashMode, DiskPlan, Geography, Interference, LinkPlan, MessageFilter, NetworkPlan,
-    Plan, ScriptedRequest, TimelineEntry, Timing, Trigger,
+    Action, ClockPlan, CrashMode, DEFAULT_OUTAGE_THRESHOLD, DiskPlan, Geography, Interference, LinkPlan,
+    MessageFilter, NetworkPlan, Plan, ScriptedRequest, TimelineEntry, Timing, Trigger,
 };
 
 /// One millisecond, which is the interval between two choices when a schedule becomes a scenario.
@@ -74,6 +74,7 @@ pub(super) fn exploration_plan(plan: &Plan) -> Plan {
         allow_stale_reads: false,
         chaos: Vec::new(),
         measures: Vec::new(),
+        outage_threshold: DEFAULT_OUTAGE_THRESHOLD,
         expect: Vec::new(),
         timeline: vec![timeline_entry_at(0, Action::Intercept(ALL_MESSAGES.into(), Interference::Hold))],
         run_for: MILLISECOND,

@@ -351,7 +351,7 @@ impl<S: System> World<S> {
             }
             Action::Timeout(_) => forced_timeouts::inject(self, nodes, origin),
             Action::Intercept(selector, interference) => {
-                self.intercept(selector, *interference, duration, key)?
+                self.intercept(selector, *interference, duration, key, self.uses_names(action, origin))?
             }
             Action::Deliver(selector) => self.deliver_now(selector, key)?,
             Action::DeliverCopy(selector) => self.deliver_copy_now(selector, key)?,

@@ -1,7 +1,7 @@
 //! Scenario actions that delay, drop, deliver or partition messages between nodes. The senders and
 //! receivers are chosen by role or at random.
 
-use crate::action_reports::NoEffect;
+use crate::action_reports::{NoEffect, Origin};
 use crate::active_faults::{Fault, FaultKind};
 use crate::capacity::ActiveThrottle;
 use crate::environment::node_messages::Envelope;
@@ -60,14 +60,28 @@ impl<S: System> World<S> {
         interference: Interference,
         duration: Option<Nanos>,
         key: Key,
+        uses_names: bool,
     ) -> Option<Applied> {
-        // A filter that names its nodes starts even if they have no link, and is then reported as having no effect.
-        let selector = if selector.to_filter().is_some() {
+        // A filter that lists its nodes starts even if they have no link, and is then reported as having no effect. A name
+        // from `as` is like a role: the action waits for two different nodes.
+        let selector = if selector.to_filter().is_some() && !uses_names {
             *selector
         } else {
             self.resolve_sender_and_receiver(selector, key)?
         };
         self.start_interception(selector, interference, duration)
+    }
+
+    /// Returns true if the action's nodes were filled in from names.
+    pub(super) fn uses_names(&self, action: &Action, origin: Origin) -> bool {
+        match origin {
+            Origin::Timeline(index) => !self.plan.timeline[index].names.uses.is_empty(),
+            Origin::Chaos(rule) => {
+                let mut choices = self.plan.chaos[rule].pick.iter();
+                choices.any(|choice| choice.action == *action && !choice.names.uses.is_empty())
+            }
+            Origin::OtherAction => false,
+        }
     }
 
     pub(super) fn deliver_now(&mut self, selector: &MessageSelector, key: Key) -> Option<Applied> {
