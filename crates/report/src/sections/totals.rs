@@ -171,7 +171,6 @@ pub(crate) fn fault_counts_line(label: &str, totals: &Totals, subjects: &[Subjec
 }
 
 /// The kind of fault under which an action is counted, and its own name.
-#[expect(clippy::wildcard_enum_match_arm, reason = "the other actions have the name of their kind")]
 fn counted_as(action: &Action) -> Option<(Family, &'static str)> {
     let name = match action {
         Action::Administer(_, AdminRequest::ReplaceDisk) => return Some((Family::Wipe, "replace_disk")),
@@ -192,7 +191,42 @@ fn counted_as(action: &Action) -> Option<(Family, &'static str)> {
         Action::SlowDisk(..) => "slow_disk",
         Action::Stop(_) => "stop",
         Action::Kill(_) => "kill",
-        _ => action.fault_kind()?.name(),
+        // These have the name of their kind.
+        Action::Crash(_)
+        | Action::CrashAfterEffects(..)
+        | Action::Pause(_)
+        | Action::Isolate(..)
+        | Action::Partition(_)
+        | Action::PartitionByRole(_)
+        | Action::Halve
+        | Action::Bridge(_)
+        | Action::Ring
+        | Action::Clog(..)
+        | Action::Swizzle(_)
+        | Action::Flap(..)
+        | Action::Links(_)
+        | Action::StallDisk(_)
+        | Action::FailDisk(_)
+        | Action::FillDisk(_)
+        | Action::Damage(_)
+        | Action::Wipe(..)
+        | Action::Drift(..)
+        | Action::Jump(..)
+        | Action::Timeout(_) => action.fault_kind()?.name(),
+        // These are not faults.
+        Action::Restart(_)
+        | Action::Resume(_)
+        | Action::Heal
+        | Action::Backup(_)
+        | Action::Release
+        | Action::Deliver(_)
+        | Action::Heartbeat(_)
+        | Action::Request(..)
+        | Action::Ask(..)
+        | Action::Administer(..)
+        | Action::Quiet
+        | Action::ElectAfterRareEvent
+        | Action::Nothing => return None,
     };
     Some((action.fault_kind()?, name))
 }

@@ -261,33 +261,53 @@ impl<S: System> World<S> {
     /// if the log is disabled, or if the action's consequences are logged instead of the action.
     fn action_to_log(&self, action: &Action, nodes: u64) -> Option<Action> {
         self.environment.action_log.as_ref()?;
-        // The others log their steps, or the choices that they have made.
-        let is_logged_as_it_is = matches!(
-            action,
+        match action {
             Action::Crash(_)
-                | Action::CrashAfterEffects(..)
-                | Action::Restart(_)
-                | Action::RestartWith(..)
-                | Action::Pause(_)
-                | Action::Resume(_)
-                | Action::Isolate(..)
-                | Action::Partition(_)
-                | Action::Bridge(_)
-                | Action::Ring
-                | Action::Heal
-                | Action::Clog(..)
-                | Action::Release
-                | Action::StallDisk(_)
-                | Action::FailDisk(_)
-                | Action::FillDisk(_)
-                | Action::Damage(_)
-                | Action::Wipe(..)
-                | Action::Backup(_)
-                | Action::Restore(..)
-                | Action::Drift(..)
-                | Action::Jump(..)
-        );
-        is_logged_as_it_is.then(|| action.with_target(Target::Nodes(nodes)))
+            | Action::CrashAfterEffects(..)
+            | Action::Restart(_)
+            | Action::RestartWith(..)
+            | Action::Pause(_)
+            | Action::Resume(_)
+            | Action::Isolate(..)
+            | Action::Partition(_)
+            | Action::Bridge(_)
+            | Action::Ring
+            | Action::Heal
+            | Action::Clog(..)
+            | Action::Release
+            | Action::StallDisk(_)
+            | Action::FailDisk(_)
+            | Action::FillDisk(_)
+            | Action::Damage(_)
+            | Action::Wipe(..)
+            | Action::Backup(_)
+            | Action::Restore(..)
+            | Action::Drift(..)
+            | Action::Jump(..) => Some(action.with_target(Target::Nodes(nodes))),
+            // These log their steps, or the choices that they have made.
+            Action::Swizzle(_)
+            | Action::Flap(..)
+            | Action::Timeout(_)
+            | Action::Intercept(..)
+            | Action::Request(..)
+            | Action::Ask(..)
+            | Action::Administer(..)
+            | Action::Halve
+            | Action::Deliver(_)
+            | Action::DeliverCopy(_)
+            | Action::Heartbeat(_)
+            | Action::Straggle(_)
+            | Action::CutQuorum(_)
+            | Action::Quiet
+            | Action::PartitionByRole(_)
+            | Action::Throttle(_)
+            | Action::Links(_)
+            | Action::SlowDisk(..)
+            | Action::Stop(_)
+            | Action::Kill(_)
+            | Action::ElectAfterRareEvent
+            | Action::Nothing => None,
+        }
     }
 
     /// Applies an action to `nodes`. Returns `None` if it is not possible now, for example because
