@@ -55,7 +55,7 @@ impl Runner for MockRunner {
             InvariantViolation { finding: violation_of(Property::Monotonicity), count: 2 };
         let is_violated = plan.seed % 10 == 3;
         let expectation_result = |description: &str, passed, spans_all_seeds| ExpectationResult {
-            what: ExpectationKey::from_stored(&description),
+            what: ExpectationKey::from_stored(description),
             remark: None,
             measured: String::new(),
             held: passed,

@@ -222,7 +222,7 @@ impl<'a> Report<'a> {
 
     fn unmodelled_behaviours(&self) -> Vec<&'static str> {
         let Self { plan, bounds, explored: search_result, .. } = self;
-        let has_unmodelled_sections = !(plan.timeline.iter().next().is_none()
+        let has_unmodelled_sections = !(plan.timeline.is_empty()
             && plan.chaos.is_empty()
             && plan.clients.is_empty()
             && plan.expect.is_empty());

@@ -13,6 +13,7 @@ use crate::text::styled::{Style, StyledText, Wrap};
 use crate::text::table::{aligned_rows, column_widths};
 use std::collections::BTreeSet;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
+use whitewater_check::types::Nanos;
 use whitewater_scenario::measure::Statistic;
 
 const WIDTH: usize = 80;
@@ -199,15 +200,21 @@ impl Comparison<'_> {
             let runs = self.rows[0].variant.summary.totals.runs;
             notes.push((Style::Dim, omissions(threshold, start_up, runs)));
         }
+        notes.extend(self.warnings(&row_thresholds).into_iter().map(|text| (Style::Notice, text)));
+        notes
+    }
+
+    /// Says what may mislead in the table. `row_thresholds` has each row's `outage_threshold`.
+    fn warnings(&self, row_thresholds: &[Nanos]) -> BTreeSet<String> {
         let mut warnings = BTreeSet::new();
-        if thresholds.len() > 1 {
+        if row_thresholds.iter().any(|threshold| *threshold != row_thresholds[0]) {
             warnings
                 .insert("`outage_threshold` differs, so the rows do not count the same outages".to_owned());
         }
         for (row, outage_threshold) in self.rows.iter().zip(row_thresholds) {
             let plan = row.variant.subject.scenario.plan(self.seeds().first());
-            warnings.extend(measure_warnings(&row.measurements, &plan, Some(outage_threshold), false));
-            warnings.extend(unmeasured_runs_warning(&row.measurements, row.variant.summary));
+            warnings.extend(measure_warnings(row.measurements, &plan, Some(*outage_threshold), false));
+            warnings.extend(unmeasured_runs_warning(row.measurements, row.variant.summary));
             if row.is_refused && self.rows.len() > 1 {
                 warnings.insert(format!(
                     "{} is not compared, because the product cannot have such timeouts",
@@ -227,8 +234,7 @@ impl Comparison<'_> {
             }
         }
         warnings.extend(self.identical_variants());
-        notes.extend(warnings.into_iter().map(|text| (Style::Notice, text)));
-        notes
+        warnings
     }
 
     fn conclusion(&self) -> Option<String> {

@@ -151,7 +151,7 @@ pub(crate) fn single_run_phrases(summary: &Summary) -> Vec<String> {
         let text = match (described, histogram.count()) {
             (Some(result), 0 | 1) => result.measured.clone(),
             (Some(result), _) => format!("max {}", result.measured),
-            (None, 0) => absence(measure, &measurements).to_owned(),
+            (None, 0) => absence(measure, measurements).to_owned(),
             (None, 1) => value(100),
             (None, count) if measure == Measure::Unavailability => {
                 format!("p50 {}, max {} ({})", value(50), value(100), pluralize(count, "outage"))
@@ -215,8 +215,8 @@ pub(crate) fn measure_notes(subject: &Subject, summary: &Summary) -> Vec<(Style,
     let threshold = has_threshold.then_some(plan.outage_threshold);
     notes.push((Style::Dim, omissions(threshold, details.longest_start_up, summary.totals.runs)));
     notes.extend(
-        measure_warnings(&measurements, &plan, threshold, summary.totals.runs <= 1)
-            .chain(unmeasured_runs_warning(&measurements, summary))
+        measure_warnings(measurements, &plan, threshold, summary.totals.runs <= 1)
+            .chain(unmeasured_runs_warning(measurements, summary))
             .map(|text| (Style::Notice, text)),
     );
     notes

@@ -110,7 +110,7 @@ pub(crate) fn violated_verdict(seed: u64) -> Verdict {
 
 pub(crate) fn unmet_expectation_verdict(seed: u64) -> Verdict {
     let expectation_result = |description: &str, measured_value: &str, passed| ExpectationResult {
-        what: ExpectationKey::from_stored(&description),
+        what: ExpectationKey::from_stored(description),
         remark: None,
         measured: measured_value.to_owned(),
         held: passed,

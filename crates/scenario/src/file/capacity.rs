@@ -58,7 +58,6 @@ impl CapacitySpec {
             apply_time: sampler.sample_field(path, "apply_time", &self.apply_time).unwrap_or(0),
             snapshot_time: sampler.sample_field(path, "snapshot_time", &self.snapshot_time).unwrap_or(0),
             restore_time: sampler.sample_field(path, "restore_time", &self.restore_time).unwrap_or(0),
-            ..default
         }
     }
 }

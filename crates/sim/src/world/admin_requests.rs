@@ -440,7 +440,7 @@ impl<S: System> World<S> {
         let targets = match request {
             AdminRequest::Transfer(target) => vec![*target],
             AdminRequest::Members(change) => change.targets(),
-            AdminRequest::Snapshot | _ => Vec::new(),
+            AdminRequest::Snapshot | AdminRequest::ReplaceDisk | AdminRequest::SwapDisk => Vec::new(),
         };
         targets.into_iter().all(|target| self.matching_nodes_and_count(target).0 != 0)
     }

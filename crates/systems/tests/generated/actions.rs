@@ -71,20 +71,29 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
                 record.a
             );
         }
-        if let Trigger::At(due) = entry.trigger {
-            require!(
-                report.waited_since.unwrap_or(record.time) == due,
-                "the output hides a delay",
-                "entry {}: {report:?}",
-                record.a
-            );
-        }
-        let asked_end =
-            entry.duration.map(|duration| record.time + duration).or(entry.standing.then_some(Nanos::MAX));
-        for fault in own.iter().filter(|fault| Some(fault.end) < asked_end && fault.end < run.verdict.time) {
-            let is_reported = report.cut_short.iter().any(|(end, _)| *end == fault.end);
-            require!(is_reported, "the output hides an early end", "{fault:?}: {report:?}");
-        }
+        check_reported_times(run, record, &own)?;
+    }
+    Ok(())
+}
+
+/// The report of the entry that `record` begins must show each delay and each early end.
+fn check_reported_times(run: &Run, record: &Record, own: &[Fault]) -> Result<(), Finding> {
+    let index = record.a as usize - 1;
+    let entry = &run.plan.timeline[index];
+    let report = &run.verdict.details.periods.actions.timeline[index];
+    if let Trigger::At(due) = entry.trigger {
+        require!(
+            report.waited_since.unwrap_or(record.time) == due,
+            "the output hides a delay",
+            "entry {}: {report:?}",
+            record.a
+        );
+    }
+    let asked_end =
+        entry.duration.map(|duration| record.time + duration).or(entry.standing.then_some(Nanos::MAX));
+    for fault in own.iter().filter(|fault| Some(fault.end) < asked_end && fault.end < run.verdict.time) {
+        let is_reported = report.cut_short.iter().any(|(end, _)| *end == fault.end);
+        require!(is_reported, "the output hides an early end", "{fault:?}: {report:?}");
     }
     Ok(())
 }

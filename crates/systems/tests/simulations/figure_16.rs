@@ -53,7 +53,8 @@ fn leader_replacement_times(range_name: &str) -> Vec<f64> {
     let mut replacement_time_ms = |seed| {
         let verdict =
             simulation.run(scenario.plan(seed), &settings).expect("our node has all that is asked for");
-        let (measure, samples) = verdict.measures.histograms.first_key_value().unwrap();
+        let (measure, samples) =
+            verdict.measures.histograms.first_key_value().expect("the scenario has a measure");
         assert_eq!((*measure, samples.count()), (Measure::ReplacementTime, 1), "{range_name}, seed {seed}");
         samples.sum() as f64 / MS as f64
     };

@@ -53,7 +53,8 @@ fn run_elections(
 /// Whether the first term ended without a leader. An election won in the first term takes exactly one
 /// round trip, whereas an election won in a later term takes at least one more election timeout.
 fn had_split_vote(verdict: &Verdict, latency_nanos: u64) -> bool {
-    let (measure, election_times) = verdict.measures.histograms.first_key_value().unwrap();
+    let (measure, election_times) =
+        verdict.measures.histograms.first_key_value().expect("the scenario has a measure");
     assert_eq!(*measure, Measure::ElectionTime);
     match election_times.min() {
         Some(election_time) if election_time < MIN_ELECTION_TIMEOUT => {

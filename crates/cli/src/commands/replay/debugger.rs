@@ -54,7 +54,7 @@ impl DebuggerScript {
             let breakpoint = Breakpoint::parse(text, node_count)
                 .map(Command::Break)
                 .map_err(|error| usage_error("--break", text, &error))?;
-            seek_commands.extend([breakpoint, Command::Go(GotoTarget::Hit(1)).into()]);
+            seek_commands.extend([breakpoint, Command::Go(GotoTarget::Hit(1))]);
         }
         seek_commands.extend(args.to.map(|step| Command::Go(GotoTarget::Step(step))));
         let exec_commands = args.exec.as_deref().unwrap_or("").split(';');

@@ -53,7 +53,7 @@ pub(crate) fn verdict_for_letter(plan: &Plan, outcome_letter: char) -> Result<Ve
         |property| Some(Finding { property, at: position, facts: vec![Fact::new(position, "no")] });
     let unmet_expectation_results = |description: &str, over_seeds| {
         vec![ExpectationResult {
-            what: ExpectationKey::from_stored(&description),
+            what: ExpectationKey::from_stored(description),
             remark: None,
             measured: "no".to_owned(),
             held: false,

@@ -232,9 +232,12 @@ impl<S: System> World<S> {
                 ) as usize],
             )
         };
-        let mut selector = MessageSelector::default();
-        selector.kind = Some(late_message_fault.kind.or_else(pick_random_kind)?);
-        (selector.from, selector.to) = (late_message_fault.from, late_message_fault.to);
+        let selector = MessageSelector {
+            kind: Some(late_message_fault.kind.or_else(pick_random_kind)?),
+            from: late_message_fault.from,
+            to: late_message_fault.to,
+            ..MessageSelector::default()
+        };
         self.resolve_sender_and_receiver(&selector, key)
     }
 
