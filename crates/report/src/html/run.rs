@@ -120,6 +120,7 @@ struct ViolationDetailJson<'a> {
 
 #[derive(Serialize)]
 struct ExplanationLineJson<'a> {
+    #[serde(rename = "moment")]
     frame: usize,
     step: u32,
     time: u64,
@@ -134,6 +135,7 @@ struct ExplanationLineJson<'a> {
 
 #[derive(Serialize)]
 struct LogLineJson<'a> {
+    #[serde(rename = "moment")]
     frame: usize,
     step: u32,
     node: u8,
@@ -150,6 +152,7 @@ impl<'a> LogLineJson<'a> {
 #[derive(Serialize)]
 struct RequiredFaultJson {
     text: String,
+    #[serde(rename = "moment")]
     frame: Option<usize>,
 }
 

@@ -19,6 +19,7 @@ use crate::predicate::DEADLINE;
 use crate::syntax::likely_names::likely_names;
 use crate::syntax::spans::{JsonContents, JsonNode};
 use crate::syntax::suggest::closest_match;
+use crate::syntax::value_error::unknown_name;
 use std::ops::Range;
 
 pub(crate) const REGIONS: &str = r#"write "regions": { "east": { "nodes": ["n1", "n2"], "rtt": { "west": "60ms" } }, "west": { "nodes": "n3" } }"#;
@@ -145,12 +146,6 @@ pub fn shared_timer_help(name: &str) -> Option<&'static str> {
     ["election_timeout", "heartbeat"].contains(&name).then_some(
         r#"set it at the top level; to slow one node's timers, use { "drift": { "node": "n3", "rate": 0.5 } } with "standing": true"#,
     )
-}
-
-/// Splits a message such as "unknown field `a`, expected one of `b`, `c`" into the unknown name and the known ones.
-pub(crate) fn unknown_name(message: &str) -> Option<(&str, Vec<&str>)> {
-    let mut words = message.strip_prefix("unknown ")?.split('`').skip(1).step_by(2);
-    Some((words.next()?, words.collect()))
 }
 
 impl Mistake<'_> {

@@ -1,7 +1,6 @@
 //! What a scenario expects of its runs, in addition to the properties that are always checked.
 
 use crate::model::measure::MeasureBound;
-use crate::model::plan::Plan;
 use crate::predicate::Condition;
 use whitewater_check::markers::Marker;
 use whitewater_check::property::Property;
@@ -72,31 +71,5 @@ impl Quantifier {
             Self::Always => "always",
             Self::Eventually => "eventually",
         }
-    }
-}
-
-impl Plan {
-    /// The bounds on measures that the plan expects.
-    pub fn bounds(&self) -> impl Iterator<Item = MeasureBound> {
-        self.expect
-            .iter()
-            .filter_map(|claim| if let Claim::Bound(bound) = claim { Some(*bound) } else { None })
-    }
-
-    /// Removes all expectations.
-    #[must_use]
-    pub fn without_expectations(mut self) -> Self {
-        self.expect.clear();
-        self
-    }
-
-    /// Removes the `sometimes` and `measured` expectations of a multi-seed plan, which are evaluated over
-    /// all runs together. A plan with a fixed seed is unchanged.
-    #[must_use]
-    pub fn without_cross_seed_expectations(mut self) -> Self {
-        if self.free {
-            self.expect.retain(|claim| !claim.spans_seeds());
-        }
-        self
     }
 }

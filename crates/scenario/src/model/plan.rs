@@ -18,7 +18,7 @@ pub use crate::model::geography::{ClientPlace, Geography};
 pub use crate::model::timeline::{Awaited, Chaos, ChaosTrigger, FaultChoice, TimelineEntry, Trigger};
 
 use crate::model::action::Family;
-use crate::model::measure::Measure;
+use crate::model::measure::{Measure, MeasureBound};
 use crate::predicate::StateDependencies;
 use crate::random::distribution::Distribution;
 use crate::random::draws::Chance;
@@ -87,6 +87,30 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// The bounds on measures that the plan expects.
+    pub fn bounds(&self) -> impl Iterator<Item = MeasureBound> {
+        self.expect
+            .iter()
+            .filter_map(|claim| if let Claim::Bound(bound) = claim { Some(*bound) } else { None })
+    }
+
+    /// Removes all expectations.
+    #[must_use]
+    pub fn without_expectations(mut self) -> Self {
+        self.expect.clear();
+        self
+    }
+
+    /// Removes the `sometimes` and `measured` expectations of a multi-seed plan, which are evaluated over
+    /// all runs together. A plan with a fixed seed is unchanged.
+    #[must_use]
+    pub fn without_cross_seed_expectations(mut self) -> Self {
+        if self.free {
+            self.expect.retain(|claim| !claim.spans_seeds());
+        }
+        self
+    }
+
     /// The initial cluster configuration, or `None` if membership changes are not enabled.
     #[must_use]
     pub fn initial_members(&self) -> Option<Membership> {

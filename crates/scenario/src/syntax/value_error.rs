@@ -95,7 +95,7 @@ impl de::Error for ValueError<'_> {
     fn custom<T: fmt::Display>(message: T) -> Self {
         let message = message.to_string();
         // Serde's typed errors need a static list, so the visitors of properties, measures and nodes write this form.
-        let kind = crate::advice::unknown_name(&message).map(|(name, known)| unknown_name_kind(name, &known));
+        let kind = unknown_name(&message).map(|(name, known)| unknown_name_kind(name, &known));
         Self::new(kind.unwrap_or(ValueErrorKind::Other), message)
     }
 
@@ -137,3 +137,9 @@ impl fmt::Display for ValueError<'_> {
 }
 
 impl std::error::Error for ValueError<'_> {}
+
+/// Splits a message such as "unknown field `a`, expected one of `b`, `c`" into the unknown name and the known ones.
+pub(crate) fn unknown_name(message: &str) -> Option<(&str, Vec<&str>)> {
+    let mut words = message.strip_prefix("unknown ")?.split('`').skip(1).step_by(2);
+    Some((words.next()?, words.collect()))
+}

@@ -109,7 +109,7 @@ fn serialized_plan_keeps_timeline_ids_and_trigger_conditions() {
         expect: [{ never: "count(voters) < 2" }, { finally: "logs equal" }, { sometimes: "completed(out)" }]"#,
     );
     let mut plan = Scenario::parse("a.json", &text).unwrap().plan(1);
-    assert_eq!((plan.timeline.len(), plan.expect.len()), (1, 2));
+    assert_eq!((plan.timeline.len(), plan.expect.len()), (3, 3));
     assert!(plan.waits_for_coverage_marker());
     assert_eq!(Scenario::parse("b.json", &Scenario::format_plan(&plan, None, "B.")).unwrap().plan(1), plan);
     plan.timeline.remove(0);

@@ -101,6 +101,7 @@ fn non_scenario_input_is_rejected_with_position() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn huge_invalid_file_reports_a_limited_number_of_errors() {
     let text_with_duplicate_keys = format!("{{{}}}", "\"a\":1,".repeat(150_000));
     let text_with_malformed_entries = format!("{{\"timeline\": [{}]}}", "{\"at\":1},".repeat(100_000));

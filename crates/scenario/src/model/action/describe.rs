@@ -135,29 +135,6 @@ fn describe_request(client: u32, request: ScriptedRequest, recipient: &str) -> S
     }
 }
 
-/// Describes a target by its role, as in `the leader (n2)`. `resolved_nodes` is the bitmask of the nodes
-/// that had the role, or 0 if those nodes are unknown.
-pub(crate) fn describe_target(target: Target, resolved_nodes: u64) -> String {
-    let role = match target {
-        Target::Nodes(nodes) => return node_ranges(nodes),
-        Target::Leader => "the leader",
-        Target::Follower => "a follower",
-        Target::Candidate => "a candidate",
-        Target::Minority => "a minority",
-        Target::Majority => "a majority",
-        Target::Crashed => "the crashed nodes",
-        Target::Random => "a random node",
-        Target::All => "all nodes",
-        Target::Member => "a voter",
-        Target::Outsider => "a non-member",
-        Target::Learner => "a learner",
-    };
-    match resolved_nodes {
-        0 => role.to_owned(),
-        _ => format!("{role} ({})", node_ranges(resolved_nodes)),
-    }
-}
-
 fn describe_partition(groups: &[Vec<Target>], names: &NodeNames, resolved_nodes: u64) -> String {
     let describe_group = |(index, group): (usize, &Vec<Target>)| {
         let label = |(position, target): (usize, &Target)| {

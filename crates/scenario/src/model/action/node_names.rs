@@ -2,7 +2,6 @@
 //!
 //! The action itself has [`STAND_IN`] in such a field, and the simulator replaces that before the action runs.
 
-use crate::model::action::describe::describe_target;
 use crate::model::action::{Action, AdminRequest, Endpoint, MembershipChange, Target};
 use crate::text::node_ranges;
 
@@ -132,5 +131,28 @@ impl NodeNames {
         let text = self.describe(references);
         let nodes = node_ranges(resolved_nodes);
         if resolved_nodes == 0 || text == nodes { text } else { format!("{text} ({nodes})") }
+    }
+}
+
+/// Describes a target by its role, as in `the leader (n2)`. `resolved_nodes` is the bitmask of the nodes
+/// that had the role, or 0 if those nodes are unknown.
+fn describe_target(target: Target, resolved_nodes: u64) -> String {
+    let role = match target {
+        Target::Nodes(nodes) => return node_ranges(nodes),
+        Target::Leader => "the leader",
+        Target::Follower => "a follower",
+        Target::Candidate => "a candidate",
+        Target::Minority => "a minority",
+        Target::Majority => "a majority",
+        Target::Crashed => "the crashed nodes",
+        Target::Random => "a random node",
+        Target::All => "all nodes",
+        Target::Member => "a voter",
+        Target::Outsider => "a non-member",
+        Target::Learner => "a learner",
+    };
+    match resolved_nodes {
+        0 => role.to_owned(),
+        _ => format!("{role} ({})", node_ranges(resolved_nodes)),
     }
 }

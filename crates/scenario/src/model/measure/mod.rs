@@ -2,12 +2,11 @@
 
 mod catalog;
 mod histogram;
-mod landmarks;
 mod results;
 mod statistic;
 
 pub use catalog::{Group, Measure, Quantity};
 pub use histogram::Histogram;
-pub use landmarks::{LimitCount, landmarks_of, track_bound, with_landmarks};
+pub use histogram::landmarks::{LimitCount, landmarks_of, track_bound, with_landmarks};
 pub use results::{MeasureDetails, Measurements, RunValue};
 pub use statistic::{MeasureBound, Statistic};

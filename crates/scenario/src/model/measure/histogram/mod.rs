@@ -3,7 +3,9 @@
 //! Its size is bounded regardless of the number of values. The histograms of single runs can be merged in any order to give
 //! that of a campaign. No floating point is used.
 
-use crate::model::measure::landmarks::Landmarks;
+pub(super) mod landmarks;
+
+use crate::model::measure::histogram::landmarks::Landmarks;
 
 /// Each power of two is split into 2^6 histogram buckets, so the relative error is at most 1/64.
 const PRECISION_BITS: u32 = 6;
