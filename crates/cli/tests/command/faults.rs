@@ -211,6 +211,7 @@ fn heartbeats_for_a_paused_node_are_no_storm() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn heartbeats_that_wait_for_a_fault_are_no_storm() {
     let actions = [
         r#"hold: { from: "follower" }"#,

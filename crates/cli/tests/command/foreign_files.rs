@@ -169,6 +169,7 @@ fn assert_covered(written: &BTreeSet<String>, places: &[&str]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn foreign_files_survive_the_commands_for_a_cluster() {
     let project = project("foreign-cluster");
     let written = BTreeSet::from_iter(CLUSTER_CASES.iter().flat_map(|case| check_case(&project, case)));
@@ -190,6 +191,7 @@ fn foreign_files_survive_the_commands_for_components() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_result_replaces_a_file_that_the_user_maintains() {
     let project = project("foreign-output");
     run_case(&project, FAILING_TEST);

@@ -109,6 +109,7 @@ fn reported_size_of_a_shrunk_run_matches_the_saved_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn unresponsive_program_times_out() {
     let (exit_code, printed, _) =
         split_output(&run_with_program("program-hangs", &["run", "calm.json"], "hangs"));

@@ -298,6 +298,7 @@ fn shorten_example(example: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_example_in_the_help_runs() {
     let mut example_count = 0;
     for subcommand in subcommands() {

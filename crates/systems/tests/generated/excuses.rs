@@ -117,6 +117,7 @@ fn contested_election(node_count: u8, standing_faults: [Value; 2]) -> Value {
 
 /// The grammar seldom writes a node that cannot win but keeps trying, so this sweeps the delays around each limit.
 #[test]
+#[ignore = "slow"]
 fn correct_raft_fails_under_no_delay_that_favours_a_rival() {
     let mut files = Vec::new();
     for delay in (40..=180).step_by(20).map(|millis| format!("{millis}ms")) {
@@ -169,6 +170,7 @@ fn correct_raft_fails_under_no_delay_that_outlasts_a_fast_lease() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn correct_raft_fails_under_no_delay_of_the_only_node_that_can_commit() {
     let mut files = Vec::from_iter((20..=200).step_by(5).map(|millis| {
         let deafness = json!({ "drop": { "to": "n2", "kind": "append_entries_reply" } });

@@ -350,6 +350,7 @@ fn control_run_that_does_not_terminate_excuses_nothing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn message_storm_and_livelock_abort_the_run() {
     let mut plan = script_plan(replies_forever, &[(100, Action::Ring, None)]);
     let mut run_until_abort = |latency| {

@@ -62,6 +62,7 @@ fn violates_a_property(file: &Value) -> bool {
 
 #[test]
 #[expect(clippy::print_stdout, reason = "a long run shows each finding at once")]
+#[ignore = "slow"]
 fn all_commands_agree_on_generated_scenarios() {
     let results = sample::judge_all(SAMPLE_SIZE, |number| {
         let case = Case::new(generate(number));

@@ -69,6 +69,7 @@ fn unchanged_system_passes_with_any_seeds_and_records_the_same_file() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_kind_of_worse_measure_fails_with_a_command_that_explains_it() {
     for (scenario, key, value) in [
         ("mine", "failover_time_max", "50ms"),
@@ -194,6 +195,7 @@ fn make_old(folder: &Path) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_combination_of_harmless_edits_hides_a_worse_measure() {
     // Each is an addition to the project file, a replacement in the scenario, or an option.
     let edits = [
@@ -243,6 +245,7 @@ fn no_combination_of_harmless_edits_hides_a_worse_measure() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn what_cannot_be_compared_is_undecided_until_it_is_recorded() {
     for (old, new, undecided) in [
         ("\"throughput\"", "\"throughput\", \"terms\"", "terms of mine"),

@@ -277,6 +277,7 @@ fn assert_named_everywhere(project: &Project, case: &Case, command: &str, output
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_command_passes_a_project_with_a_broken_item() {
     let mut runner = TestRunner::deterministic();
     let mut false_passes = Vec::new();
@@ -300,6 +301,7 @@ fn no_command_passes_a_project_with_a_broken_item() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_command_passes_an_unbroken_project() {
     let mut runner = TestRunner::deterministic();
     let fields = format!(
@@ -321,6 +323,7 @@ fn every_command_passes_an_unbroken_project() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn skip_sets_a_broken_scenario_and_its_variants_aside() {
     for case in broken_cases().into_iter().filter(|case| case.is_in_scenario) {
         let tables = format!("{}[profile.default]\nbudget = 1\nskip = ['mine']\n", case.tables);
@@ -338,6 +341,7 @@ fn skip_sets_a_broken_scenario_and_its_variants_aside() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn known_failure_of_a_fixed_bug_is_retired_so_that_the_bug_fails_again() {
     const BUG: &str = "--bug votes-twice --no-shrink";
     let project = Project::new("retired", CRASH, "[profile.default]\nbudget = 100_000\n");

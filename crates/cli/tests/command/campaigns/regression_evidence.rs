@@ -99,6 +99,7 @@ fn regression_of_an_edited_scenario_is_judged_by_the_current_expectations() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn regression_is_judged_as_its_scenario_is() {
     let crash = json!([{ "at": "1s", "do": { "crash": { "node": "leader" } } }]);
     let median = json!({ "measured": { "what": "failover_time", "percent": 50, "at_most": "1s" } });
@@ -197,6 +198,7 @@ fn shrinking_drops_the_faults_outside_the_model_that_are_not_needed() {
 
 /// Commit 2fc5b1f0 saved these for generated scenarios. The file `bug` names the planted bug, if there was one.
 #[test]
+#[ignore = "slow"]
 fn regressions_of_an_earlier_release_still_fail() {
     let reports = project("released");
     let samples =

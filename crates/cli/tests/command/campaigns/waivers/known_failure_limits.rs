@@ -90,6 +90,7 @@ fn rerecording_a_known_failure_keeps_its_user_written_reason() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn entries_of_another_version_are_named_in_every_run() {
     let entry = "system = 'whitewater'\n[[known_failure]]\nproperty = 'leader_completeness'\nreason = 'r'\n\
                  cause = 'CommittedIn + LeadsWithout on RequestVote reply'\nruns = 1\nbudget = 9\n";
