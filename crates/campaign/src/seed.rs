@@ -31,8 +31,6 @@ pub struct SeedRequest<'a> {
     pub settings: Settings,
     /// What else to keep.
     pub keep: Keep,
-    /// Whether the details include the faults, elections and commits.
-    pub outline: bool,
     /// The failure that the run should repeat. If it was saved with `stop_early`, the run stops there too.
     pub capsule: Option<&'a RecordedFailure>,
     /// Sees every step. The run is then not repeated, so `keep` and `capsule` must have their defaults.
@@ -69,7 +67,7 @@ pub struct SeedRun {
 }
 
 impl SeedRequest<'_> {
-    /// A request without an outline, a capsule or an observer.
+    /// A request without a capsule or an observer.
     #[must_use]
     pub fn new(settings: Settings, keep: Keep) -> Self {
         Self { settings, keep, ..Self::default() }
@@ -174,11 +172,8 @@ pub(crate) fn run_plan(
     runner: &mut dyn Runner,
     plan: Plan,
     sole_run_of: Option<&Scenario>,
-    SeedRequest { settings, keep, outline, capsule, observer }: SeedRequest<'_>,
+    SeedRequest { settings, keep, capsule, observer }: SeedRequest<'_>,
 ) -> Result<SeedRun, Unsupported> {
-    if outline {
-        runner.keep_outlines();
-    }
     let mut attempts = Attempts { runner, sole_run_of };
     if let Some(observer) = observer {
         assert!(keep == Keep::Verdict && capsule.is_none(), "an observer sees only one run");
@@ -272,9 +267,10 @@ impl Attempts<'_> {
             return Ok(run);
         }
         drop(run);
-        self.runner.keep_outlines();
-        let mut run =
-            self.simulate(plan.clone(), &Settings { keep: TraceRetention::Nothing, ..*settings })?;
+        let mut run = self.simulate(
+            plan.clone(),
+            &Settings { outline: true, keep: TraceRetention::Nothing, ..*settings },
+        )?;
         let is_passing = run.verdict.outcome() == Outcome::Held && run.verdict.failures().next().is_none();
         if run.verdict.events < MAX_EVENTS_RECORDED_WHOLE || is_passing && records_pass_whole {
             let whole_run = record_whole(self, u64::MAX);

@@ -165,9 +165,9 @@ fn last_trace_lines_are_those_of_the_whole_trace() {
 fn window_has_the_states_of_the_whole_run_and_blames_no_other_step() {
     let scenario =
         Scenario::parse("combined.json", include_str!("../../../scenarios/campaign/combined.json")).unwrap();
-    let (mut runner, settings) = ((SYSTEMS[0].runner)(), Settings { history: true, ..Settings::default() });
+    let (mut runner, settings) =
+        ((SYSTEMS[0].runner)(), Settings { history: true, outline: true, ..Settings::default() });
     let (mut window_count, mut blame_count, mut false_blames) = (0, 0, Vec::new());
-    runner.keep_outlines();
     for (bug, seed) in BUGS.iter().flat_map(|bug| (1..=2).map(move |seed| (bug.name, seed))) {
         let mut plan = scenario.plan(seed);
         plan.system.bug = Some(bug.to_owned());

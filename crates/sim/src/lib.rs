@@ -82,6 +82,6 @@ pub use crate::record::periods::{FaultEffect, FaultPeriod, FaultedLinks, Faulted
 pub use crate::record::uncaught_errors::UncaughtErrors;
 pub use crate::recovery::allowances::DESIGN_REASONS;
 pub use crate::recovery::stall::UselessLeader;
-pub use crate::recovery::stall_text::{capacity_heading, is_stalled_request, names_probe};
+pub use crate::recovery::stall_text::{capacity_heading, names_probe};
 pub use crate::run::window::TraceWindow;
 pub use crate::sightings::{SeenMessage, Sighting};

@@ -67,6 +67,7 @@ pub(crate) const DEFAULT_SETTINGS: Settings = Settings {
     ladder: false,
     history: false,
     action_log: false,
+    outline: false,
     until: None,
     judge: false,
     max_events: 1_000_000_000,

@@ -206,7 +206,7 @@ impl Debugger {
         &self.node_log
     }
 
-    /// The debugger's current position in the run, as an index into [`StopTable::moments`].
+    /// The debugger's current position in the run, as an index into [`StopTable::stops`].
     #[must_use]
     pub fn cursor(&self) -> usize {
         self.cursor

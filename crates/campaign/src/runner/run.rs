@@ -88,24 +88,22 @@ pub fn run_with_causes(
     abort: &AtomicBool,
     on_event: &mut dyn FnMut(RunEvent<'_>),
 ) -> (Vec<Summary>, CauseCounts) {
-    run_batches(batches, options, abort, on_event, RunOrder::ByBatch, &mut |_, _| {}, false)
+    run_batches(batches, options, abort, on_event, RunOrder::ByBatch, &mut |_, _| {})
 }
 
-/// Like [`run_with_causes`]. With `keeps_outlines`, each verdict has its run's faults,
-/// elections and commits. While no run ends, `on_wait` is called ten times per second with the virtual time and the `run_for`
-/// of the run that has the most time left.
-pub fn run_with_outline(
+/// Like [`run_with_causes`]. While no run ends, `on_wait` is called ten times per second with the virtual time and the
+/// `run_for` of the run that has the most time left.
+pub fn run_with_progress(
     batches: &[Batch<'_>],
     options: &RunOptions,
     abort: &AtomicBool,
     on_event: &mut dyn FnMut(RunEvent<'_>),
     on_wait: &mut dyn FnMut(Nanos, Nanos),
-    keeps_outlines: bool,
 ) -> (Vec<Summary>, CauseCounts) {
-    run_batches(batches, options, abort, on_event, RunOrder::ByBatch, on_wait, keeps_outlines)
+    run_batches(batches, options, abort, on_event, RunOrder::ByBatch, on_wait)
 }
 
-/// Like [`run_with_outline`], but runs one seed of each batch in turn. After an abort, all batches have the results of
+/// Like [`run_with_progress`], but runs one seed of each batch in turn. After an abort, all batches have the results of
 /// equally many seeds, from their first one on. `on_verdict` sees each counted run with the index of its batch.
 pub fn run_in_rounds(
     batches: &[Batch<'_>],
@@ -115,7 +113,7 @@ pub fn run_in_rounds(
     on_verdict: &mut dyn FnMut(usize, &Verdict),
     on_wait: &mut dyn FnMut(Nanos, Nanos),
 ) -> (Vec<Summary>, CauseCounts) {
-    run_batches(batches, options, abort, on_event, RunOrder::InRounds(on_verdict), on_wait, false)
+    run_batches(batches, options, abort, on_event, RunOrder::InRounds(on_verdict), on_wait)
 }
 
 /// The order in which seeds run, and are counted.
@@ -133,7 +131,6 @@ fn run_batches(
     on_event: &mut dyn FnMut(RunEvent<'_>),
     order: RunOrder<'_>,
     on_wait: &mut dyn FnMut(Nanos, Nanos),
-    keeps_outlines: bool,
 ) -> (Vec<Summary>, CauseCounts) {
     let cause_log = CauseLog::default();
     let seed_queue = Mutex::new(SeedQueue::new(batches.iter().map(|batch| batch.seeds), Shard::WHOLE));
@@ -147,8 +144,7 @@ fn run_batches(
             let (next_seed, result_sender, monitor) =
                 (&next_seed, result_sender.clone(), Arc::clone(monitor));
             scope.spawn(move || {
-                let mut worker = Worker::new(options.settings, monitor, abort);
-                worker.keeps_outlines = keeps_outlines;
+                let worker = Worker::new(options.settings, monitor, abort);
                 run_worker(worker, batches, next_seed, options, &result_sender)
             })
         };

@@ -23,13 +23,11 @@ pub(crate) struct Worker<'a> {
     is_stopped: &'a AtomicBool,
     /// One cached runner per system, so that a run reuses the allocations of the previous one.
     runners_by_system: BTreeMap<String, Box<dyn Runner>>,
-    /// Whether the runs keep their faults, elections and commits.
-    pub(crate) keeps_outlines: bool,
 }
 
 impl<'a> Worker<'a> {
     pub(crate) fn new(settings: Settings, monitor: Arc<RunMonitor>, is_stopped: &'a AtomicBool) -> Self {
-        Self { settings, monitor, is_stopped, runners_by_system: BTreeMap::new(), keeps_outlines: false }
+        Self { settings, monitor, is_stopped, runners_by_system: BTreeMap::new() }
     }
 
     /// Takes the next run with `take_next_run`. Returns `None` if none is left or the campaign was stopped.
@@ -51,7 +49,7 @@ impl<'a> Worker<'a> {
         let runner =
             self.runners_by_system.entry(prepared_seed.plan.system.name.clone()).or_insert_with(make_runner);
         let settings = Settings { ladder: check_determinism, ..self.settings };
-        let request = SeedRequest { settings, outline: self.keeps_outlines, ..SeedRequest::default() };
+        let request = SeedRequest { settings, ..SeedRequest::default() };
         let mut run = match prepared_seed.run(runner.as_mut(), request) {
             Ok(run) => FinishedRun::new(job_index, run.into_verdict()),
             Err(reason) => return FinishedRun::rejected(job_index, seed, reason),

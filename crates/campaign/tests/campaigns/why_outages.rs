@@ -37,9 +37,8 @@ fn outage_of(file: &Value) -> Option<(Parts, Option<Parts>)> {
         return None;
     }
     let plan = Plan { free: false, ..parse_scenario(&file.to_string()).plan(file["seed"].as_u64()?) };
-    let settings = Settings { max_events: 100_000, ..Settings::default() };
+    let settings = Settings { max_events: 100_000, outline: true, ..Settings::default() };
     let mut runner = generator::runner_for(&plan);
-    runner.keep_outlines();
     let mut verdict = runner.run(plan.clone(), &settings).ok()?;
     let outage = verdict.details.periods.longest.get(&Measure::Unavailability)?;
     let (_, whole) = record(runner.as_mut(), plan.clone(), &settings).ok()?;

@@ -16,7 +16,7 @@ use crate::exercised::{ExercisedChecks, OptionalCheck};
 use crate::finding::statement::Evidence;
 use crate::finding::triage::SignatureTracker;
 use crate::property::{Property, PropertyClass};
-use crate::types::At;
+use crate::types::{At, Command};
 
 pub use crate::finding::sentence::specific_heading;
 pub use crate::finding::stall::Stall;
@@ -37,8 +37,8 @@ pub struct Fact {
 pub enum FactKind {
     /// A read was served from an outdated state.
     StaleRead,
-    /// The cluster has stalled.
-    Stall(Stall),
+    /// The cluster has stalled, perhaps on this request.
+    Stall(Stall, Option<Command>),
     /// Anything else.
     Other,
 }
@@ -66,17 +66,29 @@ impl Finding {
     /// A violation of `progress`.
     #[must_use]
     pub fn of_stall(stall: Stall, at: At, text: String) -> Self {
+        Self::of_stalled_request(stall, None, at, text)
+    }
+
+    /// Like [`Self::of_stall`], with the request that got no timely response, if the stall is about one.
+    #[must_use]
+    pub fn of_stalled_request(stall: Stall, request: Option<Command>, at: At, text: String) -> Self {
         Self {
             property: Property::Progress,
             at,
-            facts: vec![Fact { at, text, kind: FactKind::Stall(stall) }],
+            facts: vec![Fact { at, text, kind: FactKind::Stall(stall, request) }],
         }
     }
 
     /// The kind of stall, if this is one.
     #[must_use]
     pub fn stall(&self) -> Option<Stall> {
-        if let FactKind::Stall(stall) = self.facts.first()?.kind { Some(stall) } else { None }
+        if let FactKind::Stall(stall, _) = self.facts.first()?.kind { Some(stall) } else { None }
+    }
+
+    /// The request that a stall is about.
+    #[must_use]
+    pub fn stalled_request(&self) -> Option<Command> {
+        if let FactKind::Stall(_, request) = self.facts.first()?.kind { request } else { None }
     }
 }
 

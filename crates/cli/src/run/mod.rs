@@ -25,7 +25,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 use whitewater_campaign::batch::Batch;
 use whitewater_campaign::fuzz::CauseCounts;
-use whitewater_campaign::run::{RunEvent, RunOptions, run_with_outline};
+use whitewater_campaign::run::{RunEvent, RunOptions, run_with_progress};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::Summary;
 use whitewater_campaign::{Advice, advise};
@@ -187,7 +187,8 @@ fn run_batches(
         eprint(format_args!("{}, {}", start_message(&runnable_scenarios), batch.seeds));
     }
     let progress = RefCell::new(RunProgress::new(total_runs, global_args));
-    let keeps_outlines = printer.shows_overview;
+    let settings = Settings { outline: printer.shows_overview, ..options.settings };
+    let options = &RunOptions { settings, ..*options };
     let mut on_event = |event: RunEvent<'_>| match event {
         RunEvent::Run { done: finished_runs, total, failed: failed_runs } => {
             progress.borrow_mut().update(finished_runs, total, failed_runs)
@@ -202,8 +203,7 @@ fn run_batches(
         }
     };
     let on_wait = &mut |time, run_for| progress.borrow_mut().update_simulated_time(time, run_for);
-    let (summaries, causes) =
-        run_with_outline(&batches, options, stop_flag, &mut on_event, on_wait, keeps_outlines);
+    let (summaries, causes) = run_with_progress(&batches, options, stop_flag, &mut on_event, on_wait);
     drop(progress);
     let mut summaries = summaries.into_iter();
     let summary_of = |row: &PreparedScenario<'_>| match &row.batch {

@@ -1,6 +1,5 @@
 //! Reads the text of a stall, which is all that capsules and reports store.
 
-use crate::record::decoded::RequestId;
 use crate::recovery::stall::Stall;
 use whitewater_check::finding::Finding;
 
@@ -31,10 +30,4 @@ pub fn capacity_heading(text: &str) -> Option<&'static str> {
 #[must_use]
 pub fn names_probe(reason: &str) -> bool {
     Stall::PROBES.iter().any(|stall| stall.title() == reason)
-}
-
-/// Returns true if `request` is the subject of a [`Stall::LostRequest`] or [`Stall::StarvedRead`].
-#[must_use]
-pub fn is_stalled_request(finding: &Finding, request: RequestId) -> bool {
-    finding.facts.iter().any(|fact| fact.text.contains(&format!(" {request},")))
 }

@@ -60,8 +60,10 @@ pub struct Settings {
     /// Whether to keep the run's digest (a hash of its events so far) after every step.
     pub ladder: bool,
     /// Whether to record an action log, which describes the run as scenario actions, in
-    /// [`Verdict::story`].
+    /// [`Verdict::action_log`].
     pub action_log: bool,
+    /// Whether to keep the faults, elections and commits in [`Verdict::details`].
+    pub outline: bool,
     /// Whether to keep the history of client operations and their results.
     pub history: bool,
     /// Whether to run the independent linearizability checker on the history after the run. Can be slow.
@@ -80,6 +82,7 @@ impl Default for Settings {
             until: None,
             ladder: false,
             action_log: false,
+            outline: false,
             history: false,
             judge: false,
             max_events: MAX_EVENTS,
@@ -226,10 +229,6 @@ pub trait Runner {
         let _ = exemptions;
     }
 
-    /// Makes later runs keep an outline: the trace records of faults, elections and commits.
-    #[doc(hidden)]
-    fn keep_outlines(&mut self) {}
-
     /// Limits the trace and the observer of the next run to a window. By default, the whole run is recorded anyway.
     #[doc(hidden)]
     fn record_only(&mut self, _window: TraceWindow) {}
@@ -255,7 +254,6 @@ pub struct Simulation<S: System> {
     reusable_buffers: Option<(Environment, Payloads<Message<S>>)>,
     monitor: Option<Arc<RunMonitor>>,
     exemptions: Exemptions,
-    keeps_outlines: bool,
     max_ladder_len: usize,
     next_window: Option<TraceWindow>,
     open_questions: OpenQuestions,
@@ -269,7 +267,6 @@ impl<S: System> Simulation<S> {
             reusable_buffers: None,
             monitor: None,
             exemptions: Exemptions::default(),
-            keeps_outlines: false,
             max_ladder_len: usize::MAX,
             next_window: None,
             open_questions: OpenQuestions::default(),
@@ -343,10 +340,6 @@ impl<S: System> Runner for Simulation<S> {
 
     fn exempt(&mut self, exemptions: &Exemptions) {
         self.exemptions.clone_from(exemptions);
-    }
-
-    fn keep_outlines(&mut self) {
-        self.keeps_outlines = true;
     }
 
     fn record_only(&mut self, window: TraceWindow) {
@@ -457,7 +450,7 @@ impl<S: System> Simulation<S> {
             uncaught_errors: world.environment.counters.uncaught_errors.take(),
             admin_counts: world.environment.counters.admin_request_counts,
             outline: world.environment.trace.take_outline(),
-            periods: if self.keeps_outlines {
+            periods: if settings.outline {
                 world.environment.periods()
             } else {
                 Periods {
@@ -482,7 +475,7 @@ impl<S: System> Simulation<S> {
         window: Option<TraceWindow>,
     ) -> Option<WindowKeeper> {
         world.environment.trace.reset(if window.is_some() { TraceRetention::Nothing } else { settings.keep });
-        if self.keeps_outlines || window.is_some() {
+        if settings.outline || window.is_some() {
             world.environment.trace.keep_outline();
         }
         if world.environment.trace.is_enabled() || observer.is_some() {

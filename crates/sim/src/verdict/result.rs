@@ -33,6 +33,10 @@ pub enum Remark {
     KnownFailure,
     /// It was met only after the faults had ended.
     MetLate,
+    /// No leader was elected in the whole run.
+    NoLeader,
+    /// The condition has a deadline.
+    HasDeadline,
     /// The run did not terminate, for this reason.
     EndedEarly(EarlyEnd),
 }
@@ -96,13 +100,21 @@ impl ExpectationResult {
         Self { what: what.into(), measured, held, over_seeds: false, remark: None }
     }
 
-    /// Reads the result that a file has stored. Of the remarks, only an early end matters after its run.
+    /// Reads the result that a file has stored, with the remarks that matter for an unmet expectation.
     #[must_use]
     pub fn from_stored(key: &str, held: bool, measured: String) -> Self {
         let key = ExpectationKey::from_stored(key);
-        let early_end =
-            (key.kind() == ExpectationKind::Termination).then(|| EarlyEnd::from_stored(&measured));
-        Self { remark: early_end.map(Remark::EndedEarly), ..Self::new(key, held, measured) }
+        let kind = key.kind();
+        let remark = if kind == ExpectationKind::Termination {
+            Some(Remark::EndedEarly(EarlyEnd::from_stored(&measured)))
+        } else if kind == ExpectationKind::LeaderWithin && measured == "no leader" {
+            Some(Remark::NoLeader)
+        } else if kind == ExpectationKind::Condition(Quantifier::Eventually) && key.contains(" of ") {
+            Some(Remark::HasDeadline)
+        } else {
+            None
+        };
+        Self { remark, ..Self::new(key, held, measured) }
     }
 
     /// An unmet expectation as capsules and failure groups store it.
@@ -165,12 +177,12 @@ impl ExpectationResult {
                 let suffix = if measured.parse::<Property>().is_ok() { " was violated instead" } else { "" };
                 format!("expected a violation of {}, but {measured}{suffix}", property.name())
             }
-            ExpectationKind::LeaderWithin => match measured.as_str() {
-                "no leader" => format!("no leader was elected within {argument}"),
-                elected_at => {
-                    format!("no leader was elected within {argument} (first leader at {elected_at})")
-                }
-            },
+            ExpectationKind::LeaderWithin if self.remark == Some(Remark::NoLeader) => {
+                format!("no leader was elected within {argument}")
+            }
+            ExpectationKind::LeaderWithin => {
+                format!("no leader was elected within {argument} (first leader at {measured})")
+            }
             ExpectationKind::CommittedAtLeast => {
                 format!("too few client commands committed: {measured}, expected at least {argument}")
             }
@@ -189,8 +201,9 @@ impl ExpectationResult {
             ExpectationKind::Condition(Quantifier::Always) => {
                 format!("expected `{argument}` after every step, but it was {measured}")
             }
-            // Only a deadline has this word.
-            ExpectationKind::Condition(Quantifier::Eventually) if argument.contains(" of ") => {
+            ExpectationKind::Condition(Quantifier::Eventually)
+                if self.remark == Some(Remark::HasDeadline) =>
+            {
                 format!("expected `{argument}`, but it was {measured}")
             }
             ExpectationKind::Condition(Quantifier::Eventually) => {

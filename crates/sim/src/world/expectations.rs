@@ -141,7 +141,8 @@ impl<S: System> World<S> {
             Claim::LeaderWithin(time_limit) => {
                 let passed = counters.first_election_at.is_some_and(|time| time <= *time_limit);
                 let measured = counters.first_election_at.map_or("no leader".to_owned(), format_duration);
-                make_result(passed, measured)
+                let remark = counters.first_election_at.is_none().then_some(Remark::NoLeader);
+                ExpectationResult { remark, ..make_result(passed, measured) }
             }
             Claim::CommittedAtLeast(min_commits) => {
                 let total = self.environment.clients.committed_request_count;
@@ -284,10 +285,13 @@ impl<S: System> World<S> {
         // In a randomized scenario, a `sometimes` condition needs to hold for only one seed, so it is
         // evaluated over the whole campaign.
         let over_seeds = self.plan.free && *quantifier == Quantifier::Sometimes;
-        let is_late = passed && expectation.is_overdue && expectation.deadline.is_none();
+        let remark = match expectation.deadline {
+            Some(_) => Some(Remark::HasDeadline),
+            None => (passed && expectation.is_overdue).then_some(Remark::MetLate),
+        };
         ExpectationResult {
             over_seeds,
-            remark: is_late.then_some(Remark::MetLate),
+            remark,
             ..ExpectationResult::new(ExpectationKey::of_condition(*quantifier, condition), passed, measured)
         }
     }

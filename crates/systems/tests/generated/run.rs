@@ -25,10 +25,15 @@ impl Run {
         let scenario = Scenario::parse("generated.json", &file.to_string()).expect("the file is valid");
         let plan = scenario.plan(file["seed"].as_u64().expect("every file has a seed"));
         let keep = TraceRetention::All;
-        let settings =
-            Settings { keep, action_log: true, history: true, max_events: MAX_EVENTS, ..Settings::default() };
+        let settings = Settings {
+            keep,
+            action_log: true,
+            outline: true,
+            history: true,
+            max_events: MAX_EVENTS,
+            ..Settings::default()
+        };
         let mut runner = runner_for(&plan);
-        runner.keep_outlines();
         let mut verdict = runner.run(plan.clone(), &settings).expect("the system accepts the file");
         // A run that expects a violation lists no causes, and the oracles tell stalls apart by them.
         if verdict.expects_violation() && verdict.stalled.is_some() {

@@ -7,18 +7,20 @@ use crate::why::priority::Priority;
 use whitewater_check::finding::Finding;
 use whitewater_check::observe::Role;
 use whitewater_sim::decoded::RequestId;
-use whitewater_sim::is_stalled_request;
 use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {
     /// Adds a line for the arrival of the request that `stall` names.
     fn add_probe_request_line(&mut self, stall: &Finding, since_pos: usize) -> Option<(usize, RequestId)> {
+        let stalled = stall.stalled_request()?;
         let (pos, request) = self
             .records(since_pos, usize::MAX)
             .rev()
             .filter(|(_, record)| record.what == RecordKind::Requested)
             .filter_map(|(pos, record)| Some((pos, record.event().request()?)))
-            .find(|(_, request)| is_stalled_request(stall, *request))?;
+            .find(|(_, request)| {
+                request.client == stalled.client() + 1 && u64::from(request.serial) == stalled.serial()
+            })?;
         let text = format!(
             "{} receives request {request}, which the recovery check sends only once",
             self.record_at(pos).node

@@ -5,7 +5,7 @@ use crate::recovery::controls::Controls;
 use crate::recovery::stall::Stall;
 use crate::recovery::time_limits::default_stage_timeout;
 use crate::view::ClusterView;
-use whitewater_check::types::{At, Nanos, NodeId, Term};
+use whitewater_check::types::{At, Command, Nanos, NodeId, Term};
 use whitewater_scenario::text::format_duration;
 
 /// The interval between a probe's attempts, in maximum election timeouts. A leader aborts a
@@ -20,6 +20,8 @@ pub(super) enum ProbeStatus {
         kind: Stall,
         /// The node that the failure is attributed to.
         node: NodeId,
+        /// The request that got no timely response, if the failure is about one.
+        request: Option<Command>,
         message: String,
         /// A stable description that identifies the failure across seeds and scenarios.
         cause: String,
@@ -61,6 +63,7 @@ impl ProbeRetryState {
         let message = format!("{} within {}: {detail}", stall_kind.title(), format_duration(self.timeout));
         ProbeStatus::Failed {
             kind: stall_kind,
+            request: None,
             node,
             message,
             cause: format!("{}; {cause_suffix}", stall_kind.title()),

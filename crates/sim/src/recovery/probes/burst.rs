@@ -130,6 +130,7 @@ impl Recovery {
                 );
                 ProbeStatus::Failed {
                     kind: Stall::LostRequest,
+                    request: Some(request.command),
                     node,
                     message,
                     cause: format!("{title}; {kind} at a {role}"),

@@ -150,6 +150,7 @@ pub(super) fn poll_catch_up(
             );
             return ProbeStatus::Failed {
                 kind: Stall::CatchUp,
+                request: None,
                 node,
                 message,
                 cause: Stall::CatchUp.title().to_owned(),

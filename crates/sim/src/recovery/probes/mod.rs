@@ -222,9 +222,9 @@ impl Recovery {
                 self.poll_probe_after(cluster, delay);
             }
             ProbeStatus::Finished => self.repeat_stage(cluster),
-            ProbeStatus::Failed { kind, node, message, cause } => {
+            ProbeStatus::Failed { kind, node, request, message, cause } => {
                 let at = At { node, ..attempts.start };
-                let finding = Finding::of_stall(kind, at, message);
+                let finding = Finding::of_stalled_request(kind, request, at, message);
                 if !matches!(probe, LivenessProbe::Burst(_) | LivenessProbe::CatchUp(_))
                     && self.has_lost_probed_leader(view, &attempts)
                 {

@@ -42,6 +42,7 @@ impl Recovery {
             );
             return ProbeStatus::Failed {
                 kind: Stall::UnstableLeader,
+                request: None,
                 node: attempts.start.node,
                 message,
                 cause: title.to_owned(),

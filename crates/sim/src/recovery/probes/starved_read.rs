@@ -82,7 +82,13 @@ pub(super) fn poll_starved_read_probe(
                 format_duration(wait),
                 format_duration(elapsed)
             );
-            return ProbeStatus::Failed { kind: Stall::StarvedRead, node, message, cause: title.to_owned() };
+            return ProbeStatus::Failed {
+                kind: Stall::StarvedRead,
+                request: Some(read),
+                node,
+                message,
+                cause: title.to_owned(),
+            };
         }
         (_, Some(_)) => return finish_starved_read_probe(cluster),
         (Phase::WarmUp, None) if timeouts >= WARM_UP_TIMEOUTS => {

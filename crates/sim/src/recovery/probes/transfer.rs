@@ -51,6 +51,7 @@ impl Recovery {
             );
             return ProbeStatus::Failed {
                 kind: Stall::Transfer,
+                request: None,
                 node,
                 message,
                 cause: format!("{title}; requests are aborted"),
