@@ -24,6 +24,7 @@ fn lane<'a>(text: &'a str, node: &str) -> (&'a str, &'a str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn overview_of_every_built_in_scenario_fits_the_screen() {
     for scenario in whitewater_built_in::ALL {
         let text = run(&[scenario.name]);

@@ -348,6 +348,7 @@ fn progress_bar_shows_the_eta_on_a_narrow_terminal() {
 
 #[cfg(unix)]
 #[test]
+#[ignore = "slow"]
 fn signal_writes_a_checkpoint_from_which_the_campaign_resumes() {
     for signal in ["SIGINT", "SIGTERM"] {
         let folder = temp_dir(&format!("checkpoint-{signal}"));

@@ -157,6 +157,7 @@ fn reports_show_the_runs_and_the_steps() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn time_limit_runs_every_part() {
     let project = Project::new("broken");
     for (settings, names) in

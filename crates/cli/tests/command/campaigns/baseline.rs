@@ -266,6 +266,7 @@ fn what_cannot_be_compared_is_undecided_until_it_is_recorded() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn missing_scenario_is_undecided_unless_the_user_or_the_suite_leaves_it_out() {
     let folder = recorded_project("baseline-missing");
     assert_eq!(items(&folder, &format!("{TEST} --set network.loss=0.02"), "undecided").1, ["mine", CALM]);

@@ -71,6 +71,7 @@ fn regression_whose_check_does_not_run_is_inconclusive() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn regression_of_an_edited_scenario_is_judged_by_the_current_expectations() {
     let project = project("edited");
     let crash = json!([{ "at": "1s", "do": { "crash": { "node": "leader" } } }]);

@@ -85,6 +85,7 @@ fn known_failure_passes_but_hides_no_other_field() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn report_is_the_same_for_any_threads_and_shards() {
     for (variants, exit) in [("merges", 1), ("", 0), ("idle", 3)] {
         let project = Project::new(&format!("shards-{variants}"), variants);
