@@ -20,7 +20,7 @@
 //! | Health, quorums and configurations | `view` |
 //! | Step-down, livelock, storms and lags | `monitors` |
 //! | The recovery check | `recovery` |
-//! | Scenario conditions and expectations | `world::watch`, [`expectations`] |
+//! | Scenario conditions and expectations | `world::watch`, `world::expectations` |
 //! | Outages, latencies and changes of leader | `measures` |
 //! | Exhaustive schedule exploration | [`explore`] |
 //! | Cluster views for explanations and the debugger | [`scene`], [`actions`], [`contents`] |
@@ -61,7 +61,6 @@ pub use crate::record::contents;
 pub use crate::record::decoded;
 pub use crate::record::trace;
 
-pub use recovery::stall;
 pub use replica::effects;
 #[doc(no_inline)]
 pub use whitewater_scenario::{
@@ -81,7 +80,6 @@ pub use crate::record::node_log::StagedValue;
 pub use crate::record::periods::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages, Periods};
 pub use crate::record::uncaught_errors::UncaughtErrors;
 pub use crate::recovery::allowances::DESIGN_REASONS;
-pub use crate::recovery::stall::UselessLeader;
 pub use crate::recovery::stall_text::{capacity_heading, names_probe};
 pub use crate::run::window::TraceWindow;
 pub use crate::sightings::{SeenMessage, Sighting};

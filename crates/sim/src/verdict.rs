@@ -4,7 +4,7 @@ mod details;
 mod key;
 mod result;
 
-pub use details::RunDetails;
+pub use details::{RunDetails, UselessLeader};
 pub use key::{ExpectationKey, ExpectationKind};
 pub use result::{EarlyEnd, ExpectationResult, Remark, is_unmet_cause, unmet_cause};
 pub use whitewater_scenario::ladder::StepDigest;

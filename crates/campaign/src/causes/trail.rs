@@ -7,10 +7,9 @@
 //! same kind therefore have the same chain, even if their runs differ.
 
 use crate::causes::steps::causal_chain;
-use whitewater_check::finding::Finding;
+use whitewater_check::finding::{Finding, Stall};
 use whitewater_check::observe::Kind;
 use whitewater_check::property::Property;
-use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::ExpectationKind;
 

@@ -8,12 +8,11 @@ use crate::why::format::{format_admin_request, format_entry_with_command};
 use crate::why::liveness::slow_progress::advise_longer_deadline;
 use crate::why::priority::Priority;
 use crate::why::window::has_start;
-use whitewater_check::finding::Finding;
+use whitewater_check::finding::{Finding, Stall};
 use whitewater_check::property::Property;
 use whitewater_check::statement::{Effect, Evidence, Statement};
 use whitewater_check::types::{Command, Entry, Index, NodeId, Term};
 use whitewater_scenario::text::nodes_in_mask;
-use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::{Outcome, RecoveryOutcome};
 

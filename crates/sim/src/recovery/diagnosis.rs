@@ -13,13 +13,13 @@ use crate::recovery::allowances::{
 };
 use crate::recovery::skip_reasons::nodes_ignoring_candidates;
 use crate::recovery::stage::RecoveryStage;
-use crate::recovery::stall::{Stall, UselessLeader};
 use crate::recovery::stall_text::is_same_stall;
 use crate::verdict::RecoveryOutcome;
+use crate::verdict::UselessLeader;
 use crate::view::ClusterView;
 use crate::view::delivery_times::MessageClass;
 use crate::view::health::format_node_set;
-use whitewater_check::finding::Finding;
+use whitewater_check::finding::{Finding, Stall};
 use whitewater_check::types::{Index, Nanos, NodeId};
 use whitewater_scenario::text::{format_duration, nodes_in_mask};
 

@@ -39,7 +39,6 @@ mod passive_stages;
 mod probes;
 mod skip_reasons;
 mod stage;
-pub mod stall;
 pub(crate) mod stall_text;
 #[cfg(test)]
 mod tests;

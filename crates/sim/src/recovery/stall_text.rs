@@ -1,7 +1,6 @@
 //! Reads the text of a stall, which is all that capsules and reports store.
 
-use crate::recovery::stall::Stall;
-use whitewater_check::finding::Finding;
+use whitewater_check::finding::{Finding, Stall};
 
 pub(super) const FAILED_FILTER_CONTROL: &str = "no standing message filter or `drift` excuses that";
 

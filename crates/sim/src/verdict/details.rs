@@ -4,11 +4,10 @@ use crate::record::admin_requests::AdminCounts;
 use crate::record::periods::Periods;
 use crate::record::trace::Record;
 use crate::record::uncaught_errors::UncaughtErrors;
-use crate::recovery::stall::UselessLeader;
 use whitewater_check::departures::Departures;
 use whitewater_check::exemptions::Cause;
 use whitewater_check::exercised::ExercisedChecks;
-use whitewater_check::types::Nanos;
+use whitewater_check::types::{Nanos, NodeId};
 
 /// What a run adds to its campaign's counts and to its overview. A saved report restores none of it.
 #[derive(Clone, Debug, Default)]
@@ -35,4 +34,15 @@ pub struct RunDetails {
     pub excuse: Option<String>,
     /// The leader that has stalled the cluster, if any.
     pub useless_leader: Option<UselessLeader>,
+}
+
+/// A leader that cannot commit, and that a stalled cluster has not replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UselessLeader {
+    /// It gets no acknowledgements from a quorum, but wins the elections again.
+    KeepsWinning(NodeId),
+    /// It is not connected to a quorum, and the nodes in this bitmask ignore vote requests.
+    Protected(NodeId, u64),
+    /// It is not connected to a quorum, and no node challenges it successfully.
+    Isolated(NodeId),
 }

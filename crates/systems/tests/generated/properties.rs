@@ -7,9 +7,9 @@ use whitewater_check::observe::Role;
 use whitewater_check::property::Property;
 use whitewater_scenario::draws::Chance;
 use whitewater_scenario::plan::{Action, Interference};
-use whitewater_sim::UselessLeader;
 use whitewater_sim::trace::RecordKind;
 use whitewater_sim::verdict::ExpectationKind;
+use whitewater_sim::verdict::UselessLeader;
 
 pub(crate) fn check(run: &Run) -> Result<(), Finding> {
     for result in run.verdict.unmet() {

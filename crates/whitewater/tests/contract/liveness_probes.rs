@@ -6,6 +6,7 @@
 //! system is not Raft.
 
 use crate::MS;
+use whitewater_check::finding::Stall;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Role};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId};
@@ -16,7 +17,6 @@ use whitewater_sim::contract_types::{HardState, NotLeader};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::{Outcome, RecoveryOutcome, Verdict};
 

@@ -6,9 +6,9 @@ use crate::why::format::format_snapshot;
 use crate::why::message_fields::Message;
 use crate::why::priority::Priority;
 use std::collections::BTreeMap;
+use whitewater_check::finding::Stall;
 use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
-use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{Record, RecordKind};
 
 /// Two rounds of a loop show that it is one.

@@ -5,8 +5,8 @@
 use crate::why::explainer::Explainer;
 use crate::why::format::{format_millis, join_list};
 use crate::why::priority::Priority;
+use whitewater_check::finding::Stall;
 use whitewater_check::observe::Role;
-use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {

@@ -12,12 +12,12 @@ use crate::why::liveness::duration::STALL_ELECTION_TIMEOUTS;
 use crate::why::liveness::late_replies::{lateness, timeout_clause};
 use crate::why::priority::Priority;
 use std::collections::{BTreeMap, BTreeSet};
+use whitewater_check::finding::Stall;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{NodeId, Term};
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::contract_types::Transferred;
 use whitewater_sim::decoded::{LinkState, TraceEvent};
-use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 use whitewater_sim::verdict::RecoveryOutcome;
 

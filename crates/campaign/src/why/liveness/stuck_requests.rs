@@ -7,11 +7,11 @@ use crate::recording::indexed_trace::is_receipt_of;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::format_admin_request;
 use crate::why::priority::Priority;
+use whitewater_check::finding::Stall;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::contract_types::Transferred;
-use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {

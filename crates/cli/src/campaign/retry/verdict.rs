@@ -11,11 +11,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::fuzz::{CauseCounts, FuzzOptions, Job};
 use whitewater_campaign::summary::Summary;
 use whitewater_check::exemptions::Cause;
+use whitewater_check::finding::Stall;
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_report::format::pluralize;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
-use whitewater_sim::stall::Stall;
 use whitewater_sim::verdict::{ExpectationKey, ExpectationKind};
 
 /// What the attempts say about a saved failure. Each text is for the report.

@@ -2,9 +2,9 @@
 //! runs on the recovered cluster, such as retrying an unfinished leadership transfer.
 
 use crate::recovery::controls::Controls;
-use crate::recovery::stall::Stall;
 use crate::recovery::time_limits::default_stage_timeout;
 use crate::view::ClusterView;
+use whitewater_check::finding::Stall;
 use whitewater_check::types::{At, Command, Nanos, NodeId, Term};
 use whitewater_scenario::text::format_duration;
 

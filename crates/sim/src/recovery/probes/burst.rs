@@ -9,8 +9,8 @@ use crate::clients::BurstRequest;
 use crate::recovery::Recovery;
 use crate::recovery::allowances::{Allowance, LOAD_SHEDDING_REASON, REQUESTS_PER_KIND};
 use crate::recovery::controls::Controls;
-use crate::recovery::stall::Stall;
 use crate::view::ClusterView;
+use whitewater_check::finding::Stall;
 use whitewater_check::types::{Command, Nanos, NodeId, Term};
 use whitewater_scenario::text::nodes_in_mask;
 

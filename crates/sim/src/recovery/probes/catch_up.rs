@@ -8,7 +8,7 @@ use super::attempt::{ProbeRetryState, ProbeStatus};
 use crate::monitors::lag::{LogProgress, log_progress_of};
 use crate::recovery::Recovery;
 use crate::recovery::controls::Controls;
-use crate::recovery::stall::Stall;
+use whitewater_check::finding::Stall;
 use whitewater_check::types::{Index, Nanos, NodeId, Term};
 use whitewater_scenario::text::format_duration;
 

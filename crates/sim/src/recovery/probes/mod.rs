@@ -24,7 +24,6 @@ use crate::recovery::probes::catch_up::poll_catch_up;
 use crate::recovery::probes::membership_change::joint_config_probe;
 use crate::recovery::probes::starved_read::poll_starved_read_probe;
 use crate::recovery::probes::transfer::transfer_probe_if_needed;
-use crate::recovery::stall::Stall;
 use crate::view::ClusterView;
 use attempt::{ProbeRetryState, ProbeStatus};
 use burst::BurstProbe;
@@ -34,7 +33,7 @@ use read::ReadProbe;
 use stability::StabilityProbe;
 use starved_read::StarvedReadProbe;
 use transfer::TransferProbe;
-use whitewater_check::finding::Finding;
+use whitewater_check::finding::{Finding, Stall};
 use whitewater_check::types::{At, Nanos, Term};
 
 /// The number of times that the active probe is polled per maximum election timeout.

@@ -7,8 +7,8 @@ use crate::recovery::Recovery;
 use crate::recovery::allowances::Allowance;
 use crate::recovery::controls::Controls;
 use crate::recovery::probes::attempt::start_attempt_if_due;
-use crate::recovery::stall::Stall;
 use crate::view::ClusterView;
+use whitewater_check::finding::Stall;
 use whitewater_check::types::{NodeId, Term};
 use whitewater_scenario::text::nodes_in_mask;
 

@@ -5,8 +5,8 @@ use super::attempt::{ProbeRetryState, ProbeStatus};
 use crate::monitors::step_down::Resignations;
 use crate::recovery::Recovery;
 use crate::recovery::allowances::Allowance;
-use crate::recovery::stall::Stall;
 use crate::view::ClusterView;
+use whitewater_check::finding::Stall;
 use whitewater_check::types::Nanos;
 
 /// A slow reply can cost one leader its quorum, so the probe fails only after this many resignations in a row.
