@@ -99,7 +99,9 @@ impl Shrinker<'_> {
         if self.best_fault_checked.as_ref().is_none_or(|best_fault_checked| {
             checked_candidate.candidate.cost < best_fault_checked.candidate.cost
         }) {
-            (self.on_smaller_plan)(&checked_candidate.candidate.plan);
+            let mut plan = checked_candidate.candidate.plan.clone();
+            plan.reset_idle_settings();
+            (self.on_smaller_plan)(&plan);
             self.best_fault_checked = Some(checked_candidate);
         }
     }
