@@ -94,19 +94,24 @@ fn entries_that_overtook_others_are_resent_once_for_each_acknowledgement() {
 }
 
 #[test]
-fn rejection_is_confirmed_only_on_a_link_that_has_reordered() {
-    let mut n1 = start_leader(3, |features| features.flow_control = true);
-    n1.receive(2, append_accepted(1, 1));
-    for (first, resent_count) in [(2, 2), (4, 0)] {
-        for _ in 0..2 {
-            n1.propose("x").unwrap();
-            n1.heartbeat_timeout();
+fn rejection_is_confirmed_only_after_reordering_or_before_a_large_copy() {
+    for (window, first_resent_count) in [(1_000 * ENTRY_BYTES, 2), (16 * ENTRY_BYTES, 0)] {
+        let mut n1 = start_leader(3, |features| {
+            features.flow_control = true;
+            features.max_bytes_in_flight = window;
+        });
+        n1.receive(2, append_accepted(1, 1));
+        for (first, resent_count) in [(2, first_resent_count), (4, 0)] {
+            for _ in 0..2 {
+                n1.propose("x").unwrap();
+                n1.heartbeat_timeout();
+            }
+            n1.receive(2, append_rejected(1, first, first, None));
+            assert_eq!(append_entry_counts(&n1.sent_messages(), "n2"), [resent_count], "{window}");
+            // The first message was only late.
+            n1.receive(2, append_accepted(1, first));
+            n1.receive(2, append_accepted(1, first + 1));
         }
-        n1.receive(2, append_rejected(1, first, first, None));
-        assert_eq!(append_entry_counts(&n1.sent_messages(), "n2"), [resent_count]);
-        // The first message was only late.
-        n1.receive(2, append_accepted(1, first));
-        n1.receive(2, append_accepted(1, first + 1));
     }
 }
 
