@@ -4,7 +4,7 @@
 use core::mem;
 
 use crate::effects::Effects;
-use crate::link::Link;
+use crate::link::{Link, Order};
 use crate::node::Node;
 use crate::progress::{Mode, Progress};
 use crate::rules::Rules;
@@ -13,10 +13,6 @@ use crate::types::Index;
 /// Less than this part of the window costs about as much as the heartbeat that asks for it, so its copies need no backoff. It is
 /// 128 bytes of the default window. A driver that cannot measure its commands makes the window smaller instead.
 const TINY_FLIGHTS_PER_WINDOW: u64 = 1 << 15;
-
-/// A needless copy of more than this part of the window can delay the next messages by heartbeat intervals, which looks like
-/// further losses. It is 256 KiB of the default window.
-const LARGE_FLIGHTS_PER_WINDOW: u64 = 16;
 
 /// What a leader does about a rejection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -182,17 +178,12 @@ impl<C> FollowerView<'_, C> {
             return Rejection::Ignored;
         }
         // Jitter lets a heartbeat overtake the message before it, and going back would repeat all later ones too. On an ordered
-        // link, the rejection proves a loss, and asking again delays the repair. So the leader asks only if the link has
-        // reordered entries, or if one needless copy could congest it.
+        // link, the rejection proves a loss, and asking again would only delay the repair.
         let is_first = !mem::replace(&mut link.has_rejected, true);
-        let is_flight_large = || {
-            out.log_bytes(progress.match_index, progress.prev_log_index())
-                > self.window_bytes / LARGE_FLIGHTS_PER_WINDOW
-        };
         if is_first
             && prev_log_index <= link.last_asked
             && prev_log_index < progress.prev_log_index()
-            && (link.has_reordered || is_flight_large())
+            && link.order != Order::Kept
         {
             return Rejection::Unconfirmed;
         }

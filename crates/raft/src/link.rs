@@ -9,6 +9,18 @@ use crate::types::Index;
 /// On a slow link, one more message may be in flight after this many acknowledgements. A larger step could waste a whole window.
 const ACKNOWLEDGEMENTS_PER_MESSAGE: u32 = 16;
 
+/// What the resends of this term have shown about the order in which a link delivers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) enum Order {
+    /// Nothing has been resent.
+    #[default]
+    Unknown,
+    /// No original has arrived after the follower had reported it missing.
+    Kept,
+    /// One has.
+    Broken,
+}
+
 /// With flow control, what a leader has sent to one follower, and what the replies have shown about the link.
 #[derive(Clone, Copy, Debug, Default, Hash)]
 pub(crate) struct Link {
@@ -28,8 +40,7 @@ pub(crate) struct Link {
     pub(crate) has_rewound: bool,
     /// Whether the follower has rejected a request since matchIndex last rose.
     pub(crate) has_rejected: bool,
-    /// Whether entries have ever arrived after the follower rejected a later request, and before their copy.
-    pub(crate) has_reordered: bool,
+    pub(crate) order: Order,
     /// Whether the follower has rejected entries that the leader has not resent, because the link is slow.
     pub(crate) has_dropped_entries: bool,
     /// The acknowledgements since the link was found slow, or since the follower last dropped entries there.
@@ -42,6 +53,9 @@ impl Link {
     /// Records that entries are about to be sent again.
     pub(crate) fn on_resend(&mut self) {
         self.is_resending = true;
+        if self.order == Order::Unknown {
+            self.order = Order::Kept;
+        }
         self.entries.on_resend();
     }
 
@@ -56,7 +70,9 @@ impl Link {
         // A copy would be acknowledged to its end. So missing entries that end sooner came in an earlier message.
         let is_before_copy =
             self.copy_end.is_some_and(|end| (self.first_missing..end).contains(&match_index));
-        self.has_reordered |= is_before_copy;
+        if is_before_copy {
+            self.order = Order::Broken;
+        }
         self.entries.on_progress(is_before_copy);
         self.copy_end.take_if(|end| *end <= match_index);
     }

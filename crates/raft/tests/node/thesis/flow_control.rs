@@ -94,25 +94,27 @@ fn entries_that_overtook_others_are_resent_once_for_each_acknowledgement() {
 }
 
 #[test]
-fn rejection_is_confirmed_only_after_reordering_or_before_a_large_copy() {
-    for (window, first_resent_count) in [(1_000 * ENTRY_BYTES, 2), (16 * ENTRY_BYTES, 0)] {
-        let mut n1 = start_leader(3, |features| {
-            features.flow_control = true;
-            features.max_bytes_in_flight = window;
-        });
-        n1.receive(2, append_accepted(1, 1));
-        for (first, resent_count) in [(2, first_resent_count), (4, 0)] {
-            for _ in 0..2 {
-                n1.propose("x").unwrap();
-                n1.heartbeat_timeout();
-            }
-            n1.receive(2, append_rejected(1, first, first, None));
-            assert_eq!(append_entry_counts(&n1.sent_messages(), "n2"), [resent_count], "{window}");
-            // The first message was only late.
-            n1.receive(2, append_accepted(1, first));
-            n1.receive(2, append_accepted(1, first + 1));
+fn rejection_is_confirmed_unless_the_link_has_kept_its_order() {
+    let mut n1 = start_leader(3, |features| features.flow_control = true);
+    n1.receive(2, append_accepted(1, 1));
+    let reject_first_of_two = |n1: &mut TestServer, first| {
+        for _ in 0..2 {
+            n1.propose("x").unwrap();
+            n1.heartbeat_timeout();
         }
-    }
+        n1.receive(2, append_rejected(1, first, first, None));
+        append_entry_counts(&n1.sent_messages(), "n2")
+    };
+    assert_eq!(reject_first_of_two(&mut n1, 2), [0], "nothing is known about the link");
+    // The message is really lost, so only its copy is acknowledged.
+    n1.receive(2, append_rejected(1, 2, 2, None));
+    assert_eq!(append_entry_counts(&n1.sent_messages(), "n2"), [2]);
+    n1.receive(2, append_accepted(1, 3));
+    assert_eq!(reject_first_of_two(&mut n1, 4), [2], "the link has kept its order");
+    // This one was only late.
+    n1.receive(2, append_accepted(1, 4));
+    n1.receive(2, append_accepted(1, 5));
+    assert_eq!(reject_first_of_two(&mut n1, 6), [0], "the link has reordered");
 }
 
 #[test]
