@@ -2,7 +2,6 @@
 //! the failure causes that the runners report.
 
 use crate::jobs::batch::Batch;
-use crate::runner::effects::ActionEffects;
 use crate::runner::uncaught_errors::UncaughtErrorCounts;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -110,8 +109,6 @@ pub struct CauseCounts {
     pub replaces: BTreeMap<Cause, BTreeSet<Cause>>,
     /// The number of a cluster's runs with each known failure, by the name of their scenario.
     pub by_scenario: BTreeMap<(String, Cause), u64>,
-    /// What the actions did, by the text of their scenario. Variants share its name.
-    pub(crate) effects: BTreeMap<String, ActionEffects>,
 }
 
 impl CauseCounts {
@@ -138,9 +135,6 @@ impl CauseCounts {
         if let Some(errors) = other.uncaught_errors.clone() {
             errors.add_to(&mut self.uncaught_errors);
         }
-        for (text, effects) in &other.effects {
-            self.add_effects(text, effects);
-        }
         for (cause, legacy_stall_causes) in &other.replaces {
             self.replaces.entry(cause.clone()).or_default().extend(legacy_stall_causes.iter().cloned());
         }
@@ -148,15 +142,6 @@ impl CauseCounts {
             *self.by_scenario.entry(key.clone()).or_default() += runs;
         }
         self.evict_excess_causes();
-    }
-
-    fn add_effects(&mut self, scenario_text: &str, effects: &ActionEffects) {
-        // This runs for every seed, so the text is copied only the first time.
-        if let Some(total) = self.effects.get_mut(scenario_text) {
-            total.merge(effects);
-        } else {
-            self.effects.insert(scenario_text.to_owned(), effects.clone());
-        }
     }
 
     fn add_exercised_checks(&mut self, exercised_checks: Option<ExercisedChecks>) {
@@ -185,23 +170,6 @@ impl CauseCounts {
             self.new.pop_last();
         }
     }
-
-    /// What the actions of `scenario` did in the counted runs.
-    #[must_use]
-    pub fn action_effects(&self, scenario: &Scenario) -> Option<&ActionEffects> {
-        self.effects.get(scenario.text())
-    }
-
-    /// How many nodes the recovery check crashed in the counted runs.
-    #[must_use]
-    pub fn recovery_crashes(&self) -> u64 {
-        self.effects.values().map(|effects| effects.recovery_crashes).fold(0, u64::saturating_add)
-    }
-
-    /// Restores the result of [`Self::action_effects`] from a saved report.
-    pub fn set_action_effects(&mut self, scenario: &Scenario, effects: ActionEffects) {
-        self.effects.insert(scenario.text().to_owned(), effects);
-    }
 }
 
 /// A shared handle to the [`CauseCounts`] of a running campaign.
@@ -218,14 +186,8 @@ impl CauseLog {
     /// Counts a run.
     pub(crate) fn add(&self, scenario: &Scenario, verdict: &Verdict) {
         let RunDetails { causes, departures, uncaught_errors, exercised_checks, .. } = &verdict.details;
-        let effects = ActionEffects {
-            late_commit_runs: verdict.has_late_commits().into(),
-            late_condition_runs: verdict.has_late_condition().into(),
-            ..ActionEffects::of_run(&verdict.details.periods.actions)
-        };
         let mut counts = self.lock();
         counts.add_exercised_checks(*exercised_checks);
-        counts.add_effects(scenario.text(), &effects);
         if let Some(UncaughtErrors { count, first }) = uncaught_errors.clone() {
             UncaughtErrorCounts {
                 count,

@@ -1,6 +1,5 @@
 //! Runs many seeds on many threads and adds up their results.
 
-pub(crate) mod effects;
 mod exemptions;
 mod finished;
 pub mod fuzz;

@@ -74,24 +74,11 @@ pub fn run(
     abort: &AtomicBool,
     on_event: &mut dyn FnMut(RunEvent<'_>),
 ) -> Vec<Summary> {
-    run_with_causes(batches, options, abort, on_event).0
+    run_with_progress(batches, options, abort, on_event, &mut |_, _| {}).0
 }
 
 /// Like [`run()`], and also counts the causes of the failures, including known ones.
-///
-/// # Panics
-///
-/// If a worker thread has panicked, this function panics with the same message.
-pub fn run_with_causes(
-    batches: &[Batch<'_>],
-    options: &RunOptions,
-    abort: &AtomicBool,
-    on_event: &mut dyn FnMut(RunEvent<'_>),
-) -> (Vec<Summary>, CauseCounts) {
-    run_batches(batches, options, abort, on_event, RunOrder::ByBatch, &mut |_, _| {})
-}
-
-/// Like [`run_with_causes`]. While no run ends, `on_wait` is called ten times per second with the virtual time and the
+/// While no run ends, `on_wait` is called ten times per second with the virtual time and the
 /// `run_for` of the run that has the most time left.
 pub fn run_with_progress(
     batches: &[Batch<'_>],

@@ -14,7 +14,7 @@ use crate::failures::group::FailureGroup;
 use crate::jobs::batch::{Batch, Overrides, RunnerFactory};
 use crate::jobs::seeds::SeedRange;
 use crate::recording::window::failure_step;
-use crate::runner::run::{RunOptions, run_with_causes};
+use crate::runner::run::{RunOptions, run};
 use crate::seed::{Keep, SeedRequest, run_seed};
 use crate::summary::{ScenarioStatus, Summary};
 use std::env;
@@ -129,8 +129,7 @@ impl<'a> Trial<'a> {
         }
         let threads = available_parallelism().map_or(1, usize::from);
         let options = RunOptions { settings: Settings::default(), twice: true, tells_why: false, threads };
-        let (mut summaries, causes) =
-            run_with_causes(&[batch], &options, &AtomicBool::new(false), &mut |_| ());
+        let mut summaries = run(&[batch], &options, &AtomicBool::new(false), &mut |_| ());
         let summary = summaries.swap_remove(0);
         // Fail the test if the system rejected any seed, because a passing test prints nothing and the
         // skipped seeds would go unnoticed.
@@ -138,8 +137,7 @@ impl<'a> Trial<'a> {
             && summary.refused.is_none();
         assert!(all_passed, "{}", self.failure_message(&batch, &summary));
         // A run that ends with an expected violation may not have reached its faults.
-        let effects =
-            causes.effects.get(scenario.text()).filter(|effects| !is_built_in && effects.complete_runs > 0);
+        let effects = summary.effects.as_ref().filter(|effects| !is_built_in && effects.complete_runs > 0);
         assert!(
             effects
                 .iter()

@@ -3,6 +3,7 @@
 //! The summary does not depend on the order in which verdicts are added, because it keeps only sums,
 //! minimums, maximums, and the results of the lowest seed.
 
+pub(crate) mod effects;
 pub(crate) mod evaluation;
 mod expectations;
 mod totals;
@@ -15,6 +16,7 @@ use crate::determinism::Difference;
 use crate::explanation::Explanation;
 use crate::jobs::batch::Batch;
 use crate::jobs::seeds::SeedRange;
+use crate::summary::effects::ActionEffects;
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::draws::mix;
@@ -93,6 +95,8 @@ pub struct Summary {
     pub totals: Totals,
     /// The counts of admin requests, such as membership changes, in all runs.
     pub admin_counts: AdminCounts,
+    /// What the actions did. `None` without runs, and in the reports of some releases.
+    pub effects: Option<ActionEffects>,
     /// Histograms of the number of steps and of commits per run.
     pub per_run: PerRunHistograms,
     /// A digest of all runs. For a single run, that run's trace digest. Otherwise, the wrapping sum of a
@@ -165,6 +169,7 @@ impl Summary {
             nodes: (u8::MAX, 0),
             totals: Totals::default(),
             admin_counts: AdminCounts::default(),
+            effects: None,
             per_run: PerRunHistograms::default(),
             digest: 0,
             expectations: BTreeMap::new(),
@@ -197,6 +202,7 @@ impl Summary {
         self.intersect_unobserved_properties(&verdict.not_observed);
         self.totals.merge(&Totals::from_verdict(&verdict));
         self.admin_counts.merge(&verdict.details.admin_counts);
+        self.effects.get_or_insert_default().merge(&ActionEffects::of_run(&verdict));
         self.per_run.add(&verdict);
         // Combine the runs' digests by addition, so that the result does not depend on the order in
         // which runs finish.
@@ -245,6 +251,9 @@ impl Summary {
         }
         self.totals.merge(&other.totals);
         self.admin_counts.merge(&other.admin_counts);
+        if let Some(effects) = &other.effects {
+            self.effects.get_or_insert_default().merge(effects);
+        }
         self.per_run.merge(&other.per_run);
         self.digest = self.digest.wrapping_add(other.digest);
         self.add_counts(

@@ -8,7 +8,6 @@ use crate::sections::measures::format_short;
 use crate::subject::{Subject, shell_quote};
 use serde_json::Value;
 use std::collections::BTreeSet;
-use whitewater_campaign::fuzz::CauseCounts;
 use whitewater_campaign::summary::Summary;
 use whitewater_scenario::measure::{Measure, Quantity, Statistic};
 use whitewater_scenario::plan::Plan;
@@ -82,18 +81,13 @@ impl Gap {
 
 impl BaselineComparison {
     /// `left_out` has the recorded scenarios that the user's filter or profile does not select.
-    pub(crate) fn new(
-        baseline: &Baseline,
-        results: &[(&Subject, &Summary)],
-        causes: &CauseCounts,
-        left_out: &[String],
-    ) -> Self {
+    pub(crate) fn new(baseline: &Baseline, results: &[(&Subject, &Summary)], left_out: &[String]) -> Self {
         let mut comparison = Self::default();
         let mut not_run = BTreeSet::from_iter(baseline.scenarios.keys());
         for &(subject, summary) in results.iter().filter(|(_, summary)| summary.totals.runs > 0) {
             not_run.remove(&subject.name);
             match (baseline.scenarios.get(&subject.name), takes_part_in_baseline(subject)) {
-                (Some(recorded), true) => match find_gap(recorded, subject, summary, causes) {
+                (Some(recorded), true) => match find_gap(recorded, subject, summary) {
                     None => comparison.compare_scenario(recorded, subject, summary),
                     Some(gap) => comparison.add_gap(&subject.name, gap),
                 },
@@ -223,15 +217,9 @@ impl RecordedScenario {
 }
 
 /// Why no measure of the scenario can be compared, if that is so.
-fn find_gap(
-    recorded: &RecordedScenario,
-    subject: &Subject,
-    summary: &Summary,
-    causes: &CauseCounts,
-) -> Option<Gap> {
+fn find_gap(recorded: &RecordedScenario, subject: &Subject, summary: &Summary) -> Option<Gap> {
     let runs = summary.totals.runs;
-    let complete_runs =
-        causes.action_effects(&subject.scenario).map_or(runs, |effects| effects.complete_runs);
+    let complete_runs = summary.effects.as_ref().map_or(runs, |effects| effects.complete_runs);
     let ended = runs - complete_runs;
     if recorded.had_scaled_clock(subject) {
         Some(Gap::ScaledClock)

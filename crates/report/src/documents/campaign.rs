@@ -21,7 +21,6 @@ use crate::sections::failure_groups::{HungRun, RetriedFailure, RetryResult};
 use crate::subject::Subject;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use whitewater_campaign::fuzz::CauseCounts;
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::Summary;
 use whitewater_campaign::{ActionEffects, UncaughtErrorCounts};
@@ -209,12 +208,7 @@ impl TestReport {
             cancelled_runs: self.cancelled_runs.clone(),
             suite: self.suite.clone(),
             regressions: self.regressions.as_ref().map(Regressions::with_file_names_only),
-            scenarios: record
-                .results()
-                .into_iter()
-                .zip(&self.skipped_runs)
-                .map(|result| scenario_json(result, &self.causes))
-                .collect(),
+            scenarios: record.results().into_iter().zip(&self.skipped_runs).map(scenario_json).collect(),
             kinds: record.groups.iter().map(portable_group_json).collect(),
             earlier: record
                 .earlier
@@ -246,10 +240,7 @@ impl TestReport {
     }
 }
 
-fn scenario_json(
-    ((subject, summary), &skipped_runs): ((&Subject, &Summary), &u128),
-    causes: &CauseCounts,
-) -> CampaignScenarioJson {
+fn scenario_json(((subject, summary), &skipped_runs): ((&Subject, &Summary), &u128)) -> CampaignScenarioJson {
     let unmet_expectations = summary.missed_by.iter();
     let unmet_expectations = unmet_expectations.map(|(expectation, unmet_count)| UnmetExpectationJson {
         what: expectation.to_string(),
@@ -275,7 +266,7 @@ fn scenario_json(
         histograms: histograms.collect(),
         measure_details: measurements.details.as_ref().map(MeasureDetailsJson::new),
         per_run: PerRunHistogramsJson::from_histograms(&summary.per_run),
-        actions: causes.action_effects(&subject.scenario).cloned(),
+        actions: summary.effects.clone(),
         text: subject.scenario.text().to_owned(),
         exemptions: ExemptionsJson::from_exemptions(subject.scenario.exemptions()),
     }

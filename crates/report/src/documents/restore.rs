@@ -123,13 +123,7 @@ pub fn restore_report(
         .collect();
     let skipped_runs: Option<Vec<u128>> =
         document.scenarios.iter().map(|json| Some(json.skipped_runs?.0)).collect();
-    let effects = Vec::from_iter(document.scenarios.iter_mut().map(|json| json.actions.take()));
     let record = restore_campaign_record(document, command_prefix, capsule_path_of)?;
-    for (subject, effects) in record.subjects.iter().zip(effects) {
-        if let Some(effects) = effects {
-            cause_counts.set_action_effects(&subject.scenario, effects);
-        }
-    }
     let report = match skipped_runs {
         Some(skipped_runs) => TestReport::with_skipped_runs(record, skipped_runs),
         None => record.into(),
@@ -296,6 +290,7 @@ fn restore_scenario(
         changes: restore_admin_outcomes(json.changes),
     };
     summary.difference = json.nondeterminism.map(restore_nondeterminism);
+    summary.effects = document.actions;
     summary.failing = document.failing.into_iter().map(|seed| seed.0).collect();
     summary.expectations = json.expectations.into_iter().map(restore_expectation).collect();
     for ViolationCountJson { property: name, runs, first: first_seed, .. } in json.found {

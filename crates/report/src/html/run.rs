@@ -242,7 +242,7 @@ fn build_header<'a>(
         notes: notes(subject.scenario.exemptions())
             .into_iter()
             .chain(unchecked_in_run(subject, verdict))
-            .chain(no_effect_warnings(subject, &ActionEffects::of_run(&recording.periods().actions)))
+            .chain(no_effect_warnings(subject, &ActionEffects::of_run(verdict)))
             .collect(),
         stall: verdict.stalled.as_ref().map(|stall| property_heading(stall.property)),
         heading: (verdict.outcome() != Outcome::Held && named.is_none()).then(|| unmet_run_heading(verdict)),

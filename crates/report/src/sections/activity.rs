@@ -22,7 +22,9 @@ const PARTITIONS: [Family; 6] =
     [Family::Partition, Family::Isolate, Family::OneWay, Family::Bridge, Family::Ring, Family::Flap];
 
 /// Formats the work of a campaign. Empty if no cluster was simulated.
-pub(crate) fn activity_lines(summaries: &[Summary], recovery_crashes: u64) -> StyledText {
+pub(crate) fn activity_lines(summaries: &[Summary]) -> StyledText {
+    let effects = summaries.iter().flat_map(|summary| &summary.effects);
+    let recovery_crashes = effects.map(|effects| effects.recovery_crashes).fold(0, u64::saturating_add);
     let (totals, mut output) = (sum_totals(summaries), StyledText::new());
     if totals.runs > 0 {
         output

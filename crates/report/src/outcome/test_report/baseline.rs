@@ -51,14 +51,8 @@ impl TestReport {
         let suite = self.suite.as_ref()?;
         let has_all_runs = !self.interrupted && !self.failed_fast && self.record.shards.are_complete();
         let baseline = suite.baseline.as_ref().filter(|_| has_all_runs)?;
-        let compare = || {
-            BaselineComparison::new(
-                baseline,
-                &self.record.results(),
-                &self.causes,
-                &suite.left_out_of_baseline,
-            )
-        };
+        let compare =
+            || BaselineComparison::new(baseline, &self.record.results(), &suite.left_out_of_baseline);
         Some(self.baseline_comparison.get_or_init(compare))
     }
 

@@ -338,7 +338,7 @@ impl TestReport {
         {
             notes.push(format!("in {}, {STALE_READS_NOTE}", subject.name));
         }
-        if let Some(effects) = self.causes.action_effects(&subject.scenario) {
+        if let Some(effects) = &summary.effects {
             for (note, runs) in [
                 (LATE_COMMITS_NOTE, effects.late_commit_runs),
                 (LATE_CONDITION_NOTE, effects.late_condition_runs),
@@ -461,7 +461,7 @@ impl TestReport {
         warnings.dedup();
         for (subject, summary) in self.record.results() {
             // An action may have had its effect in another shard, or in a run whose effects were not saved.
-            if let Some(effects) = self.causes.action_effects(&subject.scenario)
+            if let Some(effects) = &summary.effects
                 && effects.runs >= summary.totals.runs
                 && (self.record.shards.are_complete() || summary.is_complete() && !self.record.timed)
             {

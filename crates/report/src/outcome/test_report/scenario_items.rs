@@ -199,10 +199,7 @@ impl ScenarioResult<'_> {
 
     /// What the faults did, if that is known of every run. The reports of some releases do not say.
     fn effects(&self) -> Option<&ActionEffects> {
-        self.report
-            .causes
-            .action_effects(&self.subject.scenario)
-            .filter(|effects| effects.runs >= self.summary.totals.runs)
+        self.summary.effects.as_ref().filter(|effects| effects.runs >= self.summary.totals.runs)
     }
 
     fn fault_items(&self) -> Vec<Item> {

@@ -53,7 +53,7 @@ impl TestReport {
             output.append(self.brief_coverage_lines());
         } else {
             if self.status() == Status::Passed && !is_quiet {
-                output.append(activity_lines(summaries, self.causes.recovery_crashes()));
+                output.append(activity_lines(summaries));
             }
             // What is untested does not matter until the failure is fixed.
             if verbose || sections.is_empty() {

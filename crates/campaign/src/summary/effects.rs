@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use whitewater_scenario::kind_in_scenario;
-use whitewater_sim::{ActionReport, ActionReports, NoEffect};
+use whitewater_sim::verdict::Verdict;
+use whitewater_sim::{ActionReport, NoEffect};
 
 /// An entry of the timeline, or a chaos rule, that has had no effect in any run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,7 +56,8 @@ pub struct ActionEffects {
 impl ActionEffects {
     /// The effects of one run.
     #[must_use]
-    pub fn of_run(reports: &ActionReports) -> Self {
+    pub fn of_run(verdict: &Verdict) -> Self {
+        let reports = &verdict.details.periods.actions;
         let timeline = (0..).map(ActionPlace::Timeline).zip(&reports.timeline);
         let chaos = (0..).map(ActionPlace::Chaos).zip(&reports.chaos);
         let to_idle_action = |(place, report): (ActionPlace, &ActionReport)| {
@@ -70,8 +72,8 @@ impl ActionEffects {
             runs: 1,
             complete_runs: reports.is_complete.into(),
             recovery_crashes: reports.recovery_crashes,
-            late_commit_runs: 0,
-            late_condition_runs: 0,
+            late_commit_runs: verdict.has_late_commits().into(),
+            late_condition_runs: verdict.has_late_condition().into(),
             stale_markers: (0..reports.timeline.len())
                 .filter(|index| reports.timeline[*index].has_stale_marker)
                 .collect(),
