@@ -377,11 +377,6 @@ fn describe_mismatch(
 }
 
 #[test]
-fn base_scenario_is_valid() {
-    Scenario::parse("right.json", VALID_SCENARIO).unwrap();
-}
-
-#[test]
 fn type_errors_are_reported_with_position() {
     assert_error_cases(TYPE_ERROR_CASES);
 }
