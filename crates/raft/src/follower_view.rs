@@ -185,6 +185,9 @@ impl<C> FollowerView<'_, C> {
             && prev_log_index < progress.prev_log_index()
             && link.order != Order::Kept
         {
+            if link.order == Order::Unknown {
+                link.order = Order::InQuestion;
+            }
             return Rejection::Unconfirmed;
         }
         if prev_log_index == progress.prev_log_index() || prev_log_index == link.last_asked {

@@ -9,15 +9,16 @@ use crate::types::Index;
 /// On a slow link, one more message may be in flight after this many acknowledgements. A larger step could waste a whole window.
 const ACKNOWLEDGEMENTS_PER_MESSAGE: u32 = 16;
 
-/// What the resends of this term have shown about the order in which a link delivers.
+/// What the rejections of this term have shown about the order in which a link delivers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) enum Order {
-    /// Nothing has been resent.
     #[default]
     Unknown,
-    /// No original has arrived after the follower had reported it missing.
+    /// The leader has asked again after a rejection, and the outcome decides.
+    InQuestion,
+    /// Those entries had to be resent.
     Kept,
-    /// One has.
+    /// Entries have arrived after the follower had reported them missing.
     Broken,
 }
 
@@ -53,7 +54,7 @@ impl Link {
     /// Records that entries are about to be sent again.
     pub(crate) fn on_resend(&mut self) {
         self.is_resending = true;
-        if self.order == Order::Unknown {
+        if self.order == Order::InQuestion {
             self.order = Order::Kept;
         }
         self.entries.on_resend();
@@ -70,7 +71,7 @@ impl Link {
         // A copy would be acknowledged to its end. So missing entries that end sooner came in an earlier message.
         let is_before_copy =
             self.copy_end.is_some_and(|end| (self.first_missing..end).contains(&match_index));
-        if is_before_copy {
+        if is_before_copy || self.order == Order::InQuestion {
             self.order = Order::Broken;
         }
         self.entries.on_progress(is_before_copy);

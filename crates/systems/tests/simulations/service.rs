@@ -163,7 +163,7 @@ fn large_writes_keep_up_on_half_loaded_links_with_jitter() {
             17_000 / period
         );
         let scenario = Scenario::parse("a.json", &text).unwrap_or_else(|errors| panic!("{}", errors[0]));
-        for seed in 1..=5 {
+        for seed in 1..=100 {
             assert_passes(scenario.plan(seed));
         }
     }
