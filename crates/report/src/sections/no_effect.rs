@@ -99,7 +99,9 @@ pub(crate) fn explain_no_effect(action: &IdleAction, plan: &Plan) -> Option<Stri
         NoEffect::NothingHeld => {
             "no `hold` or `clog` was in effect; remove the `release`, or change its time"
         }
-        NoEffect::OlderFilter => "an older filter applied to the same messages; end that one with `for`",
+        NoEffect::OlderFilter => {
+            "a `drop` or an older filter applied to the same messages; end that one with `for`"
+        }
         NoEffect::OrderedLink => {
             "ordered connections never duplicate a message; set `network.in_order` to false"
         }

@@ -77,7 +77,10 @@ impl ClientFilters {
                     continue;
                 }
             }
-            filter.tally.affected += 1;
+            filter.tally.affect();
+        }
+        for filter in &mut self.active {
+            filter.tally.settle(filter.interference, result.dropped);
         }
         result
     }

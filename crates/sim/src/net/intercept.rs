@@ -286,7 +286,10 @@ impl Interceptor {
                     continue;
                 }
             }
-            interception.tally.affected += 1;
+            interception.tally.affect();
+        }
+        for interception in &mut self.active_interceptions {
+            interception.tally.settle(interception.interference, effect.dropped);
         }
         self.late_message_faults.record_sent_kind(info.kind);
         for interference in self

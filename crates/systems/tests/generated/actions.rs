@@ -7,6 +7,7 @@ use crate::run::Run;
 use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::plan::{Action, Interference, Nth, Target, TimelineEntry, Trigger};
+use whitewater_sim::NoEffect;
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
 pub(crate) fn check(run: &Run) -> Result<(), Finding> {
@@ -57,12 +58,15 @@ pub(crate) fn check(run: &Run) -> Result<(), Finding> {
                 record.a
             );
         }
-        if let Some(count) = selected_count(&run.verdict.trace[position..], &own) {
+        if let Some((count, are_dropped)) = selected_count(&run.verdict.trace[position..], &own) {
             let spares_leader = entry.standing
                 && report.cut_short.is_empty()
                 && run.verdict.omitted_probe().is_some_and(|note| note.contains("message filter"));
             let has_effect = count > 0 || spares_leader;
-            let is_effect_right = report.no_effect.is_none() == has_effect;
+            // The trace shows a message that a partition has cut like one that a filter has dropped.
+            let may_be_shadowed = are_dropped && matches!(action, Action::Intercept(_, Interference::Hold));
+            let is_effect_right = report.no_effect.is_none() == has_effect
+                || may_be_shadowed && report.no_effect == Some(NoEffect::OlderFilter);
             let is_excepted = report.no_effect.is_none() && may_block_connection(run, &own[0]);
             require!(
                 report.message_count == Some(count) && (is_effect_right || is_excepted),
@@ -205,7 +209,7 @@ fn effect_in_trace(records: &[Record], action: &Action, own: &[Fault], others: &
 }
 
 /// How many of the messages in `records` a `drop` or a `hold` selects. `None` if one is sent just as the filter ends.
-fn selected_count(records: &[Record], filter: &[Fault]) -> Option<u64> {
+fn selected_count(records: &[Record], filter: &[Fault]) -> Option<(u64, bool)> {
     let &Fault { effect: Effect::Filter(selector, Interference::Drop | Interference::Hold), end, .. } =
         filter.first()?
     else {
@@ -221,11 +225,14 @@ fn selected_count(records: &[Record], filter: &[Fault]) -> Option<u64> {
                 .any(|fault| fault.node == record.node && fault.receivers & record.peer.bit() != 0)
     }));
     let count = matches.len() as u64;
-    matches.last().is_none_or(|record| record.time < end).then(|| match selector.nth {
-        Nth::Every => count,
-        Nth::Only(nth) => u64::from(count >= u64::from(nth)),
-        Nth::From(nth) => (count + 1).saturating_sub(nth.into()),
-    })
+    let (skipped, count) = match selector.nth {
+        Nth::Every => (0, count),
+        Nth::Only(nth) => (nth - 1, u64::from(count >= u64::from(nth))),
+        Nth::From(nth) => (nth - 1, (count + 1).saturating_sub(nth.into())),
+    };
+    let mut selected = matches.iter().skip(skipped as usize).take(count as usize);
+    let are_dropped = selected.all(|record| matches!(record.what, RecordKind::Dropped(_)));
+    matches.last().is_none_or(|record| record.time < end).then_some((count, are_dropped))
 }
 
 /// The trace has no record of a connection that a filter has blocked, or of the link that a client's message needed.

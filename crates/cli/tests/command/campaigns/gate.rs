@@ -61,6 +61,13 @@ fn faults_without_effect() -> Vec<Case> {
             ("fault", "timeline"),
         ),
         in_scenario(
+            "dropped-anyway",
+            r#""timeline": [{ "at": "1100ms", "do": { "hold": { "kind": "append_entries" } }, "for": "100ms" },
+                { "at": "1s", "do": { "drop": { "kind": "append_entries" } }, "for": "300ms" }]"#
+                .to_owned(),
+            ("fault", "timeline"),
+        ),
+        in_scenario(
             "idle-chaos",
             format!(r#""chaos": [{{ "every": "300ms", "pick": [{{ {IDLE_DROP} }}] }}]"#),
             ("fault", "chaos"),
