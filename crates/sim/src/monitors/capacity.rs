@@ -2,6 +2,7 @@
 
 use crate::capacity::series::CapacitySample;
 use crate::environment::Environment;
+use crate::monitors::catch_up::{CatchUp, CatchUpMonitor, current_members};
 use crate::queue::event::ScheduledEvent;
 use crate::verdict::{ExpectationKey, ExpectationKind, ExpectationResult};
 use crate::view::ClusterView;
@@ -20,10 +21,7 @@ pub(crate) struct CapacityMonitor {
     /// The highest applied index and the leader's last index, at the samples of the last max election timeout.
     history: [(Index, Index); SAMPLES_PER_TIMEOUT],
     sample_count: usize,
-    /// Since when each node has been behind.
-    behind_since: Vec<Option<Nanos>>,
-    /// The ended periods, each with whether the node caught up or was removed first.
-    catch_up_times: Vec<(Nanos, NodeId, bool)>,
+    pub catch_ups: Option<CatchUpMonitor>,
     /// Since when a running, connected quorum has had entries to commit, and has committed none.
     pub stalled_since: Option<Nanos>,
     /// The measures and their bounds, once `run_for` has ended.
@@ -61,9 +59,12 @@ impl LagSample {
 }
 
 impl CapacityMonitor {
-    pub(crate) fn schedule_sample(&mut self, environment: &mut Environment) {
+    pub(crate) fn new(plan: &Plan) -> Self {
+        Self { catch_ups: CatchUpMonitor::new(plan), ..Self::default() }
+    }
+
+    pub(crate) fn schedule_sample(&self, environment: &mut Environment) {
         if environment.capacity.is_limited {
-            self.behind_since.resize(environment.processes.len(), None);
             let period = environment.timing.election_timeout_max / SAMPLES_PER_TIMEOUT as Nanos;
             environment.schedule(period.max(1), ScheduledEvent::SampleCapacity);
         }
@@ -72,9 +73,7 @@ impl CapacityMonitor {
     #[inline(never)]
     pub(crate) fn sample(&mut self, view: &ClusterView<'_>) -> LagSample {
         let (now, leader) = (view.environment.now, view.leader());
-        let members = view.membership.committed_configs.members().all_nodes()
-            | leader.map_or(0, |leader| view.membership_of_node(leader).all_nodes());
-        let running_members = members & view.live_nodes();
+        let running_members = current_members(view) & view.live_nodes();
         let states = &view.environment.observations;
         let applied_index = view.environment.counters.max_applied_index;
         let (earlier_applied_index, earlier_last_index) = std::mem::replace(
@@ -93,19 +92,8 @@ impl CapacityMonitor {
             }
             && view.has_quorum_despite_faults();
         self.stalled_since = is_stalled.then(|| self.stalled_since.unwrap_or(now));
-        let mut behind_nodes = 0;
-        for (node, behind_since) in (0..).map(NodeId).zip(&mut self.behind_since) {
-            if running_members & node.bit() == 0 {
-                // A crash only prolongs a catch-up, but a removal ends it.
-                let since = behind_since.take_if(|_| members & node.bit() == 0);
-                self.catch_up_times.extend(since.map(|since| (now - since, node, false)));
-            } else if states[node.slot()].last_applied < earlier_applied_index {
-                behind_nodes |= node.bit();
-                behind_since.get_or_insert(now);
-            } else if let Some(since) = behind_since.take() {
-                self.catch_up_times.push((now - since, node, true));
-            }
-        }
+        let behind_nodes = running_members
+            & view.nodes_where(|node| states[node.slot()].last_applied < earlier_applied_index);
         LagSample { running_members, behind_nodes, earlier_last_index }
     }
 
@@ -163,21 +151,22 @@ impl CapacityMonitor {
     }
 
     fn measurements_of(&self, view: &ClusterView<'_>, measure: Measure) -> Vec<Measurement> {
-        if measure == Measure::CatchUpTime {
-            let finished = self.catch_up_times.iter().map(|&(value, node, is_final)| {
-                let (time, traffic) =
-                    (format_duration(value), &view.environment.capacity.hosts[node.slot()].inbound);
-                let text = match (is_final, traffic.install_count) {
-                    (false, _) => format!("over {time} ({node} was removed while it was behind)"),
-                    (true, 0) => {
-                        format!("{time} ({node}, from entries alone: the state was NOT transferred)")
-                    }
-                    (true, _) => format!("{time} ({node})"),
-                };
-                Measurement { value, is_final, text }
-            });
+        if let Some(catch_ups) = self.catch_ups.as_ref().filter(|_| measure == Measure::CatchUpTime) {
+            let finished =
+                catch_ups.ended.iter().map(|&CatchUp { node, duration: value, is_complete: is_final }| {
+                    let (time, traffic) =
+                        (format_duration(value), &view.environment.capacity.hosts[node.slot()].inbound);
+                    let text = match (is_final, traffic.install_count) {
+                        (false, _) => format!("over {time} ({node} was removed while it was behind)"),
+                        (true, 0) => {
+                            format!("{time} ({node}, from entries alone: the state was NOT transferred)")
+                        }
+                        (true, _) => format!("{time} ({node})"),
+                    };
+                    Measurement { value, is_final, text }
+                });
             let unfinished = view.nodes().filter_map(|node| {
-                let value = view.environment.now - self.behind_since[node.slot()]?;
+                let value = view.environment.now - catch_ups.behind_since(node)?;
                 let traffic = &view.environment.capacity.hosts[node.slot()].inbound;
                 let (begun, installed) = (traffic.transfer_count, traffic.install_count);
                 let text = format!(

@@ -1,6 +1,7 @@
 //! Monitors watch a run for what no single step shows. Each owns its state, and none changes what the nodes do.
 
 pub(crate) mod capacity;
+pub(crate) mod catch_up;
 pub(crate) mod lag;
 pub(crate) mod livelock;
 pub(crate) mod lost_nodes;
@@ -20,7 +21,7 @@ pub(crate) struct Monitors {
 impl Monitors {
     pub(crate) fn new(plan: &Plan) -> Self {
         Self {
-            capacity: capacity::CapacityMonitor::default(),
+            capacity: capacity::CapacityMonitor::new(plan),
             lag: lag::LagMonitor::default(),
             livelock: livelock::LivelockDetector::default(),
             step_down: step_down::StepDownMonitor::default(),

@@ -33,6 +33,7 @@ impl<S: System> World<S> {
         self.environment.action_reports.is_complete = true;
         self.evaluate_before_recovery();
         if self.environment.capacity.is_limited {
+            self.observe_catch_ups();
             self.monitors.capacity.results = self.monitors.capacity.evaluate_capacity_measures(&self.view());
             self.environment.metrics.capacity_histograms =
                 self.monitors.capacity.capacity_histograms(&self.view());

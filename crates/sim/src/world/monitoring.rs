@@ -27,6 +27,13 @@ impl<S: System> World<S> {
         }
     }
 
+    #[inline]
+    pub(crate) fn observe_catch_ups(&mut self) {
+        if let Some(catch_ups) = &mut self.monitors.capacity.catch_ups {
+            catch_ups.observe(&view!(self));
+        }
+    }
+
     pub(crate) fn sample_capacity(&mut self) -> LagSample {
         let sample = self.monitors.capacity.sample(&view!(self));
         if self.observer.is_some() {

@@ -167,6 +167,32 @@ fn waiting_to_resend_lost_entries_is_no_pause_for_a_slow_node() {
     }
 }
 
+/// The node returns far behind, and is cut off for a while. Without that cut, it catches up within a heartbeat.
+#[test]
+fn catch_up_time_is_exact_whenever_the_node_returns() {
+    for start in (8_000..8_250).step_by(23) {
+        for cut in [1, 130, 380] {
+            let text = format!(
+                r#"{{ version: 1, name: "a", nodes: 3, run_for: "10s", settle: false, election_timeout: ["1s", "2s"],
+                  heartbeat: "20ms", latency: "1ms", capacity: {{ link_rate: "10MB/s" }}, clients: [{{ count: 2, every: "50ms" }}],
+                  timeline: [{{ at: "1ms", do: {{ timeout: {{ node: "n1" }} }} }},
+                    {{ at: "3s", do: {{ crash: {{ node: "n3" }} }}, for: "{}ms" }},
+                    {{ at: "{start}ms", do: {{ isolate: {{ node: "n3" }} }}, for: "{cut}ms" }}],
+                  expect: [{{ measured: {{ what: "catch_up_time", at_least: "{cut}ms" }} }},
+                    {{ measured: {{ what: "catch_up_time", at_most: "{}ms" }} }}] }}"#,
+                start - 3_000,
+                cut + 50
+            );
+            let verdict = run(Scenario::parse("a.json", &text).unwrap().plan(1));
+            assert!(
+                verdict.expected.iter().all(|result| result.held),
+                "{start}, {cut}: {:?}",
+                verdict.expected
+            );
+        }
+    }
+}
+
 #[test]
 fn an_unfinished_catch_up_meets_no_upper_bound() {
     let verdict =

@@ -127,6 +127,7 @@ impl<S: System> World<S> {
     /// every step and every action.
     #[inline]
     pub(crate) fn after_event(&mut self) {
+        self.observe_catch_ups();
         if self.expectation_watcher.completions.has_pending_actions() {
             self.poll_completions();
         }
