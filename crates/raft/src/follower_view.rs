@@ -14,6 +14,10 @@ use crate::types::Index;
 /// 128 bytes of the default window. A driver that cannot measure its commands makes the window smaller instead.
 const TINY_FLIGHTS_PER_WINDOW: u64 = 1 << 15;
 
+/// A needless copy of more than this part of the window can delay the next messages by heartbeat intervals, which looks like
+/// further losses. It is 256 KiB of the default window.
+const LARGE_FLIGHTS_PER_WINDOW: u64 = 16;
+
 /// What a leader does about a rejection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Rejection {
@@ -180,10 +184,19 @@ impl<C> FollowerView<'_, C> {
         // Jitter lets a heartbeat overtake the message before it, and going back would repeat all later ones too. On an ordered
         // link, the rejection proves a loss, and asking again would only delay the repair.
         let is_first = !mem::replace(&mut link.has_rejected, true);
+        let may_reorder = || match link.order {
+            Order::Broken => true,
+            Order::Kept => false,
+            // A small copy does no harm, and shows reordering too.
+            Order::Unknown | Order::InQuestion => {
+                out.log_bytes(progress.match_index, progress.prev_log_index())
+                    > self.window_bytes / LARGE_FLIGHTS_PER_WINDOW
+            }
+        };
         if is_first
             && prev_log_index <= link.last_asked
             && prev_log_index < progress.prev_log_index()
-            && link.order != Order::Kept
+            && may_reorder()
         {
             if link.order == Order::Unknown {
                 link.order = Order::InQuestion;

@@ -118,6 +118,21 @@ fn rejection_is_confirmed_unless_the_link_has_kept_its_order() {
 }
 
 #[test]
+fn first_rejection_of_a_small_flight_is_not_confirmed() {
+    let mut n1 = start_leader(3, |features| {
+        features.flow_control = true;
+        features.max_bytes_in_flight = 1_000 * ENTRY_BYTES;
+    });
+    n1.receive(2, append_accepted(1, 1));
+    for _ in 0..2 {
+        n1.propose("x").unwrap();
+        n1.heartbeat_timeout();
+    }
+    n1.receive(2, append_rejected(1, 2, 2, None));
+    assert_eq!(append_entry_counts(&n1.sent_messages(), "n2"), [2]);
+}
+
+#[test]
 fn a_snapshot_is_resent_with_backoff_and_only_to_a_follower_that_replies() {
     for (replies, expected) in [(true, &[3, 6, 12, 24, 48][..]), (false, &[])] {
         let mut n1 = leader_that_sends_a_snapshot();
