@@ -2,6 +2,8 @@
 //!
 //! The rule: data is resent as soon as the reply to a later message shows that the follower lacks it. On an ordered link that
 //! proves a loss, so lost entries cost a round trip and at most two heartbeat intervals. Silence never causes a resend.
+//! Before it repeats several messages, the leader may ask once more, which costs another round trip: always on a link that has
+//! reordered entries, and before a large copy until one such question has confirmed a loss.
 //!
 //! On a slow link, heartbeats may overtake the data, and a copy after each of them would flood the link. So there are two cases
 //! in which the leader lets such replies pass, and a loss takes longer to repair.
