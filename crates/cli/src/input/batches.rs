@@ -160,7 +160,7 @@ pub(crate) fn prepare_scenarios<'a>(
         .iter()
         .map(|scenario| PreparedScenario::new(scenario, seed_request, options, systems))
         .collect();
-    if let Some(reason) = unknown_bug_error(options, &prepared_scenarios) {
+    if let Some(reason) = unknown_bug_error(scenarios, &prepared_scenarios, options, systems) {
         return Err(CliError::usage(format!("--bug: {reason}")));
     }
     let explicit_scenarios =
@@ -204,13 +204,20 @@ fn resolve_seeds(declared_seeds: Seeds, seed_request: Option<SeedRange>) -> (See
     }
 }
 
-/// Returns the error for an unknown name in `--bug`, if that is why no scenario can run.
+/// Returns the system's refusal if an unknown name in `--bug` is why no scenario can run.
 fn unknown_bug_error<'a>(
-    options: &CommandOptions,
+    scenarios: &[LoadedScenario],
     prepared_scenarios: &'a [PreparedScenario<'_>],
+    options: &CommandOptions,
+    systems: &[SystemEntry],
 ) -> Option<&'a String> {
-    let quoted_bug_name = format!("`{}`", unknown_bug(split_bugs(options.overrides.bug.as_deref()?))?);
-    let skip_reasons: Option<Vec<&String>> =
-        prepared_scenarios.iter().map(|row| row.batch.as_ref().err()).collect();
-    skip_reasons?.into_iter().find(|reason| reason.contains(&quoted_bug_name))
+    unknown_bug(split_bugs(options.overrides.bug.as_deref()?))?;
+    let skip_reasons: Vec<&String> =
+        prepared_scenarios.iter().map(|row| row.batch.as_ref().err()).collect::<Option<_>>()?;
+    // A user's own system may have a bug of that name, and refuse the scenarios for another reason.
+    let mut without_bug = options.clone();
+    without_bug.overrides.bug = None;
+    let runs_without_bug =
+        |scenario| PreparedScenario::new(scenario, None, &without_bug, systems).batch.is_ok();
+    scenarios.iter().position(runs_without_bug).map(|position| skip_reasons[position])
 }
