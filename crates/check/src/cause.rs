@@ -13,6 +13,9 @@ const FNV_PRIME: u32 = 0x0100_0193;
 /// The max number of characters of a panic message that a failure signature includes.
 const MAX_MESSAGE_CHARS: usize = 160;
 
+/// How the line protocol marks a panic whose mistake is in the test.
+pub const ADAPTER_ERROR: &str = "AdapterError: ";
+
 /// A failure signature: a property and how it was violated, without any node, term, index or time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Cause {
@@ -47,6 +50,12 @@ impl Cause {
             text = format!("{}... {:08x}", &text[..cutoff], text.bytes().fold(FNV_OFFSET_BASIS, hash_byte));
         }
         Self::new(Property::Panicked, if text.is_empty() { "no message" } else { &text })
+    }
+
+    /// Returns true for a panic by which a client reports a mistake in the test, and not in the Raft.
+    #[must_use]
+    pub fn is_adapter_error(&self) -> bool {
+        self.property == Property::Panicked && self.text.contains(ADAPTER_ERROR)
     }
 
     /// The violated property.

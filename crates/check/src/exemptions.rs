@@ -3,7 +3,7 @@
 //! A [`Waiver`] turns off a whole property. A [`KnownFailure`] accepts a single failure signature,
 //! a [`Cause`].
 
-pub use crate::cause::Cause;
+pub use crate::cause::{ADAPTER_ERROR, Cause};
 
 use crate::finding::Finding;
 use crate::property::Property;
@@ -218,6 +218,8 @@ pub struct Exemptions {
     known_failures_disabled: bool,
     accepts_all_causes: bool,
     saved_stall: Option<Finding>,
+    /// The failures that the old release of an upgrade test has alone. They are accepted like known failures.
+    old_release_causes: Vec<Cause>,
 }
 
 impl Exemptions {
@@ -277,6 +279,17 @@ impl Exemptions {
         }
     }
 
+    /// Also accepts these failures of the old release, even if known failures are disabled. A union drops them.
+    #[must_use]
+    pub fn with_old_release_causes(self, old_release_causes: Vec<Cause>) -> Self {
+        Self { old_release_causes, ..self }
+    }
+
+    /// The causes of the known failures, and of the old release's.
+    pub fn accepted_causes(&self) -> impl Iterator<Item = &Cause> {
+        self.known_failures.iter().map(|known_failure| &known_failure.cause).chain(&self.old_release_causes)
+    }
+
     /// Sets the stall that an earlier run has saved. If it recurs, no fault excuses it.
     #[must_use]
     pub fn with_saved_stall(self, saved_stall: Option<Finding>) -> Self {
@@ -321,7 +334,7 @@ impl Exemptions {
     /// Returns true if a failure with this signature is accepted as a known failure.
     #[must_use]
     pub fn is_known(&self, cause: &Cause) -> bool {
-        self.accepts_all_causes || self.is_listed(cause)
+        self.accepts_all_causes || self.accepted_causes().any(|accepted| accepted == cause)
     }
 
     /// Returns true if this failure signature is explicitly listed as a known failure.

@@ -73,8 +73,14 @@ fn split_project_flags(command_prefix: &str) -> (&str, &str) {
     let before_program_flag = command_prefix
         .split_once(PROGRAM_FLAG)
         .map_or(command_prefix, |(before_program_flag, _)| before_program_flag);
-    let flag_names =
-        [" --test-name ", " --project ", " --no-project", " --start-timeout ", " --step-timeout "];
+    let flag_names = [
+        " --test-name ",
+        " --old-program ",
+        " --project ",
+        " --no-project",
+        " --start-timeout ",
+        " --step-timeout ",
+    ];
     let component_flags = kinds().flat_map(|kind| kind.flags()).map(|flag| format!(" {flag} "));
     let flags = flag_names.map(str::to_owned).into_iter().chain(component_flags);
     let first_flag_offset = flags.filter_map(|flag| before_program_flag.find(&flag)).min();
@@ -151,6 +157,10 @@ impl fmt::Display for SystemUnderTest {
 }
 
 impl Subject {
+    pub(crate) fn has_two_releases(&self) -> bool {
+        self.scenario.plan(self.seeds.first()).has_two_releases()
+    }
+
     /// One run that a command only shows.
     #[must_use]
     pub fn of_seed(name: String, file: String, scenario: Scenario, seed: u64, asked: CommandOptions) -> Self {

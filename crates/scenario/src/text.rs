@@ -1,5 +1,6 @@
 //! Formats durations, clock rates and node sets for reports.
 
+use crate::model::plan::Release;
 use whitewater_check::types::{Nanos, NodeId};
 
 /// Formats a virtual duration: in seconds to three decimals, or in a unit in which a shorter one is not 0.
@@ -50,6 +51,12 @@ pub fn nodes_in_mask(node_mask: u64) -> impl Iterator<Item = NodeId> {
         remaining &= !node.bit();
         Some(node)
     })
+}
+
+/// Such as ` on the old release`, to follow a verb. Empty for a run with one release.
+#[must_use]
+pub fn on_release(release: Option<Release>) -> String {
+    release.map_or_else(String::new, |release| format!(" on the {} release", release.name()))
 }
 
 #[cfg(test)]

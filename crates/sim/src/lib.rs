@@ -48,6 +48,7 @@ mod queue;
 mod ratio;
 mod record;
 mod recovery;
+pub mod releases;
 pub mod replica;
 pub mod run;
 mod sightings;

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use whitewater_check::departures::Departures;
 use whitewater_check::exemptions::{Cause, ExemptionSource, Exemptions, Waiver};
 use whitewater_check::exercised::ExercisedChecks;
-use whitewater_check::property::Property;
+use whitewater_check::property::{Property, PropertyClass};
 use whitewater_check::types::NodeId;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::UncaughtErrors;
@@ -92,7 +92,11 @@ pub struct CauseCounts {
     /// The failure causes that match no known failure, including causes from replayed saved failures.
     /// Only the 256 that sort first are kept.
     pub new: BTreeMap<Cause, CauseOccurrences>,
-    /// The number of runs that had known failures and no others.
+    /// The failures that the old release of an upgrade test has alone.
+    pub old_release: BTreeMap<Cause, CauseOccurrences>,
+    /// The number of runs that one of those has ended: a safety violation, a panic or a stall.
+    pub ended_by_old_release: u64,
+    /// The number of runs that had known failures, or those of the old release, and no others.
     pub known_runs: u64,
     /// The optional checks (those that not every system supports) that at least one run performed.
     /// `None` if unknown.
@@ -119,12 +123,17 @@ impl CauseCounts {
 
     /// Adds the counts of other runs.
     pub fn merge(&mut self, other: &Self) {
-        for (own_counts, other_counts) in [(&mut self.known, &other.known), (&mut self.new, &other.new)] {
+        for (own_counts, other_counts) in [
+            (&mut self.known, &other.known),
+            (&mut self.new, &other.new),
+            (&mut self.old_release, &other.old_release),
+        ] {
             other_counts.iter().for_each(|(cause, occurrences)| {
                 own_counts.entry(cause.clone()).or_default().merge(occurrences)
             });
         }
         self.known_runs = self.known_runs.saturating_add(other.known_runs);
+        self.ended_by_old_release = self.ended_by_old_release.saturating_add(other.ended_by_old_release);
         self.add_exercised_checks(other.exercised);
         for (reason, occurrences) in &other.omitted_probes {
             self.omitted_probes.entry(reason.clone()).or_default().merge(occurrences);
@@ -185,7 +194,10 @@ impl CauseLog {
 
     /// Counts a run.
     pub(crate) fn add(&self, scenario: &Scenario, verdict: &Verdict) {
-        let RunDetails { causes, departures, uncaught_errors, exercised_checks, .. } = &verdict.details;
+        let RunDetails { causes, departures, uncaught_errors, exercised_checks, releases, .. } =
+            &verdict.details;
+        let old_causes = releases.as_ref().map_or(&[][..], |releases| &releases.old_release_causes);
+        let has_causes = !causes.is_empty() || !old_causes.is_empty();
         let mut counts = self.lock();
         counts.add_exercised_checks(*exercised_checks);
         if let Some(UncaughtErrors { count, first }) = uncaught_errors.clone() {
@@ -200,7 +212,7 @@ impl CauseLog {
         }
         let liveness_skip_reason = verdict.omitted_probe();
         // Most runs have nothing more to record, and need not copy their scenario's name.
-        if causes.is_empty() && liveness_skip_reason.is_none() && *departures == Departures::default() {
+        if !has_causes && liveness_skip_reason.is_none() && *departures == Departures::default() {
             return;
         }
         let occurrence = CauseOccurrences::new(1, Some((verdict.seed, scenario.name().to_owned())));
@@ -218,7 +230,13 @@ impl CauseLog {
             *counts.by_scenario.entry((scenario.name().to_owned(), cause.clone())).or_default() += 1;
         }
         // If a run has failure causes but still passes, all of those causes are known failures.
-        counts.known_runs += u64::from(!causes.is_empty() && verdict.outcome() == Outcome::Held);
+        counts.known_runs += u64::from(has_causes && verdict.outcome() == Outcome::Held);
+        if old_causes.iter().any(|cause| cause.property().class() == PropertyClass::Outcome) {
+            counts.ended_by_old_release += 1;
+        }
+        for cause in old_causes {
+            counts.old_release.entry(cause.clone()).or_default().merge(&occurrence);
+        }
         for cause in causes {
             let counts_by_cause =
                 if scenario.exemptions().is_known(cause) { &mut counts.known } else { &mut counts.new };

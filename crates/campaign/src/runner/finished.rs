@@ -65,7 +65,14 @@ impl FinishedRun {
     /// Returns true if the system panicked or its process failed, even if that is a known failure.
     pub(crate) fn has_panicked(&self) -> bool {
         self.result.as_ref().is_ok_and(|(verdict, _)| {
-            verdict.details.causes.iter().any(|cause| cause.property() == Property::Panicked)
+            let old_causes =
+                verdict.details.releases.iter().flat_map(|releases| &releases.old_release_causes);
+            verdict
+                .details
+                .causes
+                .iter()
+                .chain(old_causes)
+                .any(|cause| cause.property() == Property::Panicked)
         })
     }
 }

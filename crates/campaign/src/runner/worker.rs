@@ -50,7 +50,7 @@ impl<'a> Worker<'a> {
             self.runners_by_system.entry(prepared_seed.plan.system.name.clone()).or_insert_with(make_runner);
         let settings = Settings { ladder: check_determinism, ..self.settings };
         let request = SeedRequest { settings, ..SeedRequest::default() };
-        let mut run = match prepared_seed.run(runner.as_mut(), request) {
+        let mut run = match prepared_seed.run_with_controls(runner.as_mut(), batch, request) {
             Ok(run) => FinishedRun::new(job_index, run.into_verdict()),
             Err(reason) => return FinishedRun::rejected(job_index, seed, reason),
         };

@@ -49,6 +49,8 @@ pub(super) struct TargetFailure {
     pub cause_labels: Option<Vec<&'static str>>,
     /// The cause of a panic or of a failed capacity check. `None` for other failures, or if the runner reports none.
     pub cause: Option<Cause>,
+    /// Whether nodes of two releases may run together. A product need not support that, so shrinking must not begin it.
+    pub may_mix_releases: bool,
 }
 
 /// The point in a candidate's run at which the failure is detected.
@@ -176,6 +178,10 @@ pub(super) fn randomness_cost(plan: &Plan) -> u64 {
     random_generator_count * 300 + network_randomness * 110 + disk_randomness * 30 + clock_randomness * 20
 }
 
+pub(super) fn has_mixed_releases(verdict: &Verdict) -> bool {
+    verdict.details.releases.as_ref().is_some_and(|releases| releases.has_mixed)
+}
+
 impl TargetFailure {
     /// The settings for running a candidate for at most `max_events` events.
     pub(super) fn run_settings(&self, max_events: u64) -> Settings {
@@ -211,8 +217,11 @@ impl TargetFailure {
                 // different messages may be different bugs.
                 let is_same_cause =
                     self.cause.as_ref().is_none_or(|cause| verdict.details.causes.contains(cause));
+                let is_supported = self.may_mix_releases || !has_mixed_releases(&verdict);
                 CandidateResult {
-                    failure_point: self.find_reproduction(&verdict, plan.run_for).filter(|_| is_same_cause),
+                    failure_point: self
+                        .find_reproduction(&verdict, plan.run_for)
+                        .filter(|_| is_same_cause && is_supported),
                     budget_used,
                 }
             }

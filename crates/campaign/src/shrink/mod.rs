@@ -148,6 +148,7 @@ pub fn shrink_with(
         property: failing_case.property,
         cause_labels: Some(trail(&verdict.trace, violation)),
         cause,
+        may_mix_releases: candidate::has_mixed_releases(&verdict),
     };
     let failure_point = FailurePoint::new(violation, &verdict);
     let fault_count = count_injected_faults(&verdict, failure_point.time);
@@ -397,6 +398,7 @@ impl RunnerPool<'_> {
 impl TargetFailure {
     /// The settings for a run that looks for any violation of this property.
     fn settings_for_property(property: Property) -> Settings {
-        Self { property, cause_labels: None, cause: None }.run_settings(Settings::default().max_events)
+        Self { property, cause_labels: None, cause: None, may_mix_releases: true }
+            .run_settings(Settings::default().max_events)
     }
 }

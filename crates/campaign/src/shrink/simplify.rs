@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use whitewater_check::types::{Nanos, NodeId, Term};
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::plan::{
-    Action, ClockPlan, CrashMode, DiskPlan, MEMBERS_OPTION, NodeNames, Plan, SystemConfig, Target,
-    TimelineEntry, Timing, Trigger,
+    Action, ClockPlan, CrashMode, DiskPlan, MEMBERS_OPTION, NodeNames, Plan, ReleasePlan, SystemConfig,
+    Target, TimelineEntry, Timing, Trigger,
 };
 use whitewater_scenario::predicate::Condition;
 
@@ -437,6 +437,7 @@ pub(super) fn without_nodes(plan: &Plan, removed_mask: u64) -> Plan {
         nodes,
         timeline: plan.timeline.iter().filter_map(renumber_timeline_entry).collect(),
         stored: initial_states,
+        releases: ReleasePlan { old_nodes: renumber_mask(plan.releases.old_nodes), ..plan.releases },
         network,
         system: with_fewer_initial_members(plan.system.with_nodes_renumbered(renumber_node), removed_mask),
         ..plan.clone()

@@ -7,6 +7,7 @@ use crate::why::format::{NANOS_PER_MILLI, format_entry_range, format_millis, joi
 use crate::why::priority::Priority;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId};
+use whitewater_scenario::text::on_release;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 use whitewater_sim::{FaultEffect, StagedValue};
@@ -361,6 +362,9 @@ impl Explainer<'_> {
         } else {
             ""
         };
-        format!("{node} {restart_prefix}starts in term {term}")
+        let TraceEvent::Started { release, .. } = self.record_at(pos).event() else {
+            unreachable!("{node} does not start at position {pos}")
+        };
+        format!("{node} {restart_prefix}starts{} in term {term}", on_release(release))
     }
 }

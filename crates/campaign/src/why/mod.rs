@@ -25,6 +25,7 @@
 //! | a node took, sent or restored a snapshot | `snapshots`, `snapshot_writes` |
 //! | a crash interrupted a step of the failing node | `interrupted_steps` |
 //! | a node ran on with lost state, or halted without a loss | `lost_state` |
+//! | the nodes run two releases | `releases` |
 //! | the term or the commit index of a node fell | `terms` |
 //! | the cluster makes no progress, or misses an expectation | `liveness` |
 //!
@@ -64,6 +65,7 @@ mod pre_vote;
 mod priority;
 mod quorums;
 mod reads;
+mod releases;
 mod replication;
 mod roots;
 mod snapshot_writes;
@@ -101,7 +103,8 @@ pub(crate) fn build_explanation(recording: &Recording, verdict: &Verdict) -> (Ex
     explainer.run_explain_tasks();
     explainer.finish_explanation();
     let lacks_contents = explainer.lacks_contents.get();
-    let mut notices = recording.kit_choices.clone();
+    let mut notices = releases::release_notices(verdict);
+    notices.extend(recording.kit_choices.iter().cloned());
     let missing_fields = Vec::from_iter(explainer.fields.missing());
     if !missing_fields.is_empty() && !explainer.has_blamed_step() {
         notices.push(format!(

@@ -21,10 +21,7 @@ impl Checks {
     pub fn apply_exemptions(&mut self, exemptions: &Exemptions) {
         exemptions.waived_properties().for_each(|property| self.waive(&[property]));
         self.violations.cause_tracker.accepts_all_causes = exemptions.accepts_all_causes();
-        self.violations
-            .cause_tracker
-            .known_signatures
-            .extend(exemptions.known_failures().iter().map(|known_failure| known_failure.cause.clone()));
+        self.violations.cause_tracker.known_signatures.extend(exemptions.accepted_causes().cloned());
     }
 
     /// Enables membership changes, with `members` as the initial configuration. Call this right after

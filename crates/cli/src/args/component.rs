@@ -58,6 +58,21 @@ impl GlobalArgs {
         Some(self.resolve_test(ComponentCommand { line, working_dir, source: source.to_owned() }))
     }
 
+    /// The command of the external Raft's previous release. The option overrides the project file.
+    pub(crate) fn old_program_command(&self) -> Option<ComponentCommand<'_>> {
+        let command = if let Some(line) = &self.old_program {
+            ComponentCommand { line, working_dir: None, source: "--old-program".to_owned() }
+        } else {
+            let project = self.project.as_ref()?;
+            ComponentCommand {
+                line: project.old_program.as_deref()?,
+                working_dir: Some(&project.folder),
+                source: format!("`old_program` in {}, which runs in that folder", project.file.display()),
+            }
+        };
+        self.covers_cluster().then(|| self.resolve_test(command))
+    }
+
     fn resolve_test<'a>(&'a self, command: ComponentCommand<'a>) -> ComponentCommand<'a> {
         let Some(TestCommand { line, working_dir }) = self.test_commands.get(command.line) else {
             return command;

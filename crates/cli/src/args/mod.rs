@@ -77,6 +77,9 @@ pub(crate) struct GlobalArgs {
     /// Test the external program that this command starts; `schema program` describes the protocol
     #[arg(long, global = true, value_name = "COMMAND", value_hint = ValueHint::CommandString)]
     pub(crate) program: Option<String>,
+    /// Also test upgrades from the previous release of that program, which this command starts
+    #[arg(long, global = true, value_name = "COMMAND", value_hint = ValueHint::CommandString)]
+    pub(crate) old_program: Option<String>,
     #[command(flatten)]
     pub(crate) component_flags: ComponentFlags,
     #[command(flatten)]

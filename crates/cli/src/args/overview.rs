@@ -100,7 +100,7 @@ fn affects(option: &str, subcommand: &str) -> bool {
     let runs_components = matches!(subcommand, "test" | "fuzz" | "check" | "why" | "replay" | "shrink");
     let runs_raft = runs_components || matches!(subcommand, "run" | "explore" | "report" | "export");
     match option {
-        "machine" | "old-machine" | "store" | "test-name" => runs_components,
+        "machine" | "old-machine" | "old-program" | "store" | "test-name" => runs_components,
         "program" | "start-timeout" | "step-timeout" | "no-build" => runs_raft,
         "project" | "no-project" => runs_raft || matches!(subcommand, "merge" | "refresh" | "list"),
         "quiet" => runs_raft || matches!(subcommand, "merge" | "judge" | "list" | "zoo"),

@@ -44,7 +44,11 @@ const MAX_SIBLING_FILES: usize = 256;
 /// files. No simulation is run.
 pub(crate) fn from_files(scenarios: &[Subject], global_args: &GlobalArgs) -> Identity {
     let component_commands = kinds().flat_map(|kind| global_args.component_commands(kind)).flatten();
-    let commands = global_args.program_command().into_iter().chain(component_commands);
+    let commands = global_args
+        .program_command()
+        .into_iter()
+        .chain(global_args.old_program_command())
+        .chain(component_commands);
     let files = commands
         .flat_map(|command| command_checksums(command.line, command.working_dir.unwrap_or(Path::new(""))))
         .collect();

@@ -4,16 +4,17 @@ pub(crate) mod attach;
 mod peer;
 
 use crate::Invocation;
-use crate::args::CliCommand;
+use crate::args::{CliCommand, GlobalArgs};
 use crate::program::peer::ProgramPeer;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
+use whitewater_components::ComponentCommand;
 use whitewater_host::command_line;
 use whitewater_host::{ExternalProcess, LaunchOptions};
 use whitewater_report::subject::with_external_program;
 use whitewater_systems::SystemEntry;
-use whitewater_systems::program::{self, Peer};
+use whitewater_systems::program::{self, Peer, Starter};
 
 pub(crate) use whitewater_host::{has_written_to_stderr, kill_all_programs};
 
@@ -39,32 +40,11 @@ pub(crate) fn start_external_program(
 ) -> Result<Option<Vec<SystemEntry>>, String> {
     let Some(program_command) = &invocation.args.common.program else { return Ok(None) };
     let command = invocation.args.common.program_command().expect("there is a program");
-    let argv = command_line::split(command.line).filter(|argv| !argv.is_empty());
-    let argv = argv.ok_or_else(|| {
-        format!("invalid `--program {program_command}`: the command is empty or has an unclosed quote")
-    })?;
-    let will_be_debugged =
-        matches!(&invocation.args.command, CliCommand::Replay(replay_args) if replay_args.pause_at.is_some());
-    let prints_startup_output = !will_be_debugged && is_single_run(&invocation.args.command);
-    let launch_options = LaunchOptions {
-        argv,
-        working_dir: command.working_dir.map(Into::into),
-        // Without a fixed hash seed, Python's sets iterate in a different order in each process.
-        env: vec![("PYTHONHASHSEED", "0".to_owned()), ("WHITEWATER_PROGRAM", "1".to_owned())],
-        runs_in_debugger: will_be_debugged,
-        timeouts: invocation.args.common.timeouts.for_programs(),
-    };
-    let is_first_process = AtomicBool::new(true);
-    let start_process = move || {
-        let is_first = is_first_process.swap(false, Ordering::Relaxed);
-        let process = ExternalProcess::start(&launch_options, is_first)?;
-        Ok(Box::new(ProgramPeer {
-            process,
-            has_responded: false,
-            prints_startup_output: prints_startup_output && is_first,
-        }) as Box<dyn Peer>)
-    };
-    let external_system = program::register(program_command, Box::new(start_process))?;
+    let start_process = process_starter(&command, &invocation.args.command, &invocation.args.common)
+        .ok_or_else(|| {
+            format!("invalid `--program {program_command}`: the command is empty or has an unclosed quote")
+        })?;
+    let external_system = program::register(program_command, start_process)?;
     // The project file selects its own program, so suggested commands need no `--program`.
     if invocation.args.common.program_folder.is_some() {
         return Ok(Some([systems, &[external_system]].concat()));
@@ -77,6 +57,55 @@ pub(crate) fn start_external_program(
         overrides.system = Some(program::NAME.to_owned());
     }
     Ok(Some([systems, &[external_system]].concat()))
+}
+
+/// Starts the previous release of the external program, if one is named.
+///
+/// # Errors
+///
+/// Returns a message if it cannot be started, or cannot be tested together with the program.
+pub(crate) fn start_old_program(subcommand: &CliCommand, global_args: &GlobalArgs) -> Result<(), String> {
+    let Some(command) = global_args.old_program_command() else { return Ok(()) };
+    let result = if global_args.program.is_none() {
+        Err("there is no `program` or --program to upgrade to, and a Rust adapter cannot test an upgrade"
+            .to_owned())
+    } else {
+        process_starter(&command, subcommand, global_args)
+            .ok_or_else(|| "the command is empty or has an unclosed quote".to_owned())
+            .and_then(|start_process| program::register_old(command.line, start_process))
+    };
+    result.map_err(|reason| {
+        format!("cannot test the upgrade from the old release: {reason}\n  = help: check {}", command.source)
+    })
+}
+
+/// Returns `None` if the command is empty or has an unclosed quote.
+fn process_starter(
+    command: &ComponentCommand<'_>,
+    subcommand: &CliCommand,
+    global_args: &GlobalArgs,
+) -> Option<Starter> {
+    let will_be_debugged =
+        matches!(subcommand, CliCommand::Replay(replay_args) if replay_args.pause_at.is_some());
+    let prints_startup_output = !will_be_debugged && is_single_run(subcommand);
+    let launch_options = LaunchOptions {
+        argv: command_line::split(command.line).filter(|argv| !argv.is_empty())?,
+        working_dir: command.working_dir.map(Into::into),
+        // Without a fixed hash seed, Python's sets iterate in a different order in each process.
+        env: vec![("PYTHONHASHSEED", "0".to_owned()), ("WHITEWATER_PROGRAM", "1".to_owned())],
+        runs_in_debugger: will_be_debugged,
+        timeouts: global_args.timeouts.for_programs(),
+    };
+    let is_first_process = AtomicBool::new(true);
+    Some(Box::new(move || {
+        let is_first = is_first_process.swap(false, Ordering::Relaxed);
+        let process = ExternalProcess::start(&launch_options, is_first)?;
+        Ok(Box::new(ProgramPeer {
+            process,
+            has_responded: false,
+            prints_startup_output: prints_startup_output && is_first,
+        }) as Box<dyn Peer>)
+    }))
 }
 
 /// Calls `work` with a flag that is set when `stop_flag` is, or, for an external program, after

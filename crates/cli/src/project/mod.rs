@@ -52,6 +52,9 @@ pub(crate) struct Project {
     /// What the command tests with this file. Empty until the file is applied to the command.
     pub(crate) identities: Vec<Identity>,
     pub(crate) program: Option<String>,
+    /// The command of the program's previous release.
+    pub(crate) old_program: Option<String>,
+    pub(crate) upgrade_support: UpgradeSupport,
     pub(crate) system: Option<String>,
     /// The commands that start the components, by project key.
     pub(crate) component_commands: BTreeMap<&'static str, String>,
@@ -73,6 +76,19 @@ pub(crate) struct Project {
     /// The byte range of each value in `text`, by dotted key such as `options.pre_vote`. Error messages
     /// use it to point at a value.
     value_spans: BTreeMap<String, Range<usize>>,
+}
+
+/// The kinds of upgrade that a product supports, besides that in which all nodes stop.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct UpgradeSupport {
+    pub(crate) rolling_upgrades: bool,
+    pub(crate) rollbacks: bool,
+}
+
+impl Default for UpgradeSupport {
+    fn default() -> Self {
+        Self { rolling_upgrades: true, rollbacks: true }
+    }
 }
 
 /// A `[profile.NAME]` table. Omitted keys keep the value of the built-in profile.

@@ -4,11 +4,12 @@ use crate::files::names::SCENARIO_DIR;
 use crate::project::options::AllowedValues;
 use crate::project::reader::{TomlItem, TomlReader, collect_spans, suggest_spelling};
 use crate::project::test_id::TestId;
-use crate::project::{Project, TestProfile};
+use crate::project::{Project, TestProfile, UpgradeSupport};
 use crate::timeouts::{self, Timeouts};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use toml::de::DeTable;
 use whitewater_check::exemptions::{
     ExemptionSource, Exemptions, FailureFrequency, InvalidExemption, KnownFailure, Waiver,
 };
@@ -21,7 +22,9 @@ use whitewater_scenario::scenario::Diagnostic;
 const ASSUME_KEYS: [&str; 3] = ["ordered_links", "ordered_writes", "atomic_writes"];
 
 /// The top-level keys, apart from those that say what to test.
-const SETTING_KEYS: [&str; 11] = [
+const SETTING_KEYS: [&str; 13] = [
+    "rolling_upgrades",
+    "rollbacks",
     "build",
     "scenarios",
     "regressions",
@@ -48,7 +51,9 @@ pub(super) fn parse_project(
     test_names: &[String],
 ) -> Result<Project, Vec<Diagnostic>> {
     let name = file.display().to_string();
-    let keys = Vec::from_iter(["program", "system"].into_iter().chain(component_keys()).chain(SETTING_KEYS));
+    let keys = Vec::from_iter(
+        ["program", "old_program", "system"].into_iter().chain(component_keys()).chain(SETTING_KEYS),
+    );
     let mut reader = TomlReader { file: &name, text, top_level_keys: &keys, errors: Vec::new() };
     let project = reader.read_project(file, test_names).filter(|_| reader.errors.is_empty());
     reader.errors.sort_by_key(|error| (error.line, error.column));
@@ -75,7 +80,7 @@ impl<'a> TomlReader<'a> {
         let [system, build, regressions] =
             ["system", "build", "regressions"].map(|key| self.read_string(table.get(key)?));
         let mut read_command = |key: &str| self.read_command(key, table.get(key)?);
-        let program = read_command("program");
+        let [program, old_program] = ["program", "old_program"].map(&mut read_command);
         let component_commands: BTreeMap<_, _> =
             component_keys().filter_map(|key| Some((key, read_command(key)?))).collect();
         let mut test_names = test_names.to_vec();
@@ -100,6 +105,8 @@ impl<'a> TomlReader<'a> {
             test_names,
             identities: Vec::new(),
             program,
+            old_program,
+            upgrade_support: self.read_upgrade_support(table),
             component_commands,
             system,
             build_command: build,
@@ -209,10 +216,17 @@ impl<'a> TomlReader<'a> {
     /// Reads the `[assume]` table. Returns the value of each of [`ASSUME_KEYS`] that it sets.
     fn read_assumptions(&mut self, assume_table: &TomlItem<'a>) -> Option<[Option<bool>; 3]> {
         let table = self.read_table(assume_table, &ASSUME_KEYS)?;
-        let mut read_bool = |item: &TomlItem<'a>| {
-            item.get_ref().as_bool().or_else(|| self.record_type_error(item, "`true` or `false`"))
-        };
-        Some(ASSUME_KEYS.map(|key| table.get(key).and_then(&mut read_bool)))
+        Some(ASSUME_KEYS.map(|key| self.read_bool(table.get(key)?)))
+    }
+
+    fn read_upgrade_support(&mut self, table: &DeTable<'a>) -> UpgradeSupport {
+        let [rolling_upgrades, rollbacks] = ["rolling_upgrades", "rollbacks"]
+            .map(|key| table.get(key).and_then(|item| self.read_bool(item)).unwrap_or(true));
+        UpgradeSupport { rolling_upgrades, rollbacks }
+    }
+
+    fn read_bool(&mut self, item: &TomlItem<'a>) -> Option<bool> {
+        item.get_ref().as_bool().or_else(|| self.record_type_error(item, "`true` or `false`"))
     }
 
     fn read_waiver(&mut self, item: &TomlItem<'a>) -> Option<Waiver> {

@@ -71,8 +71,12 @@ fn require_same_programs(failure: &FailureSection, global_args: &GlobalArgs) -> 
     let text = failure.text().to_string();
     let command = text.lines().last().unwrap_or_default().trim();
     let given_flags = global_args.component_flags.to_cli_flags()
-        + global_args.program.as_ref().map_or("", |_| " --program ");
-    let flags = ["--program".to_owned()].into_iter().chain(kinds().flat_map(|kind| kind.flags()));
+        + global_args.program.as_ref().map_or("", |_| " --program ")
+        + global_args.old_program.as_ref().map_or("", |_| " --old-program ");
+    let flags = ["--program", "--old-program"]
+        .map(str::to_owned)
+        .into_iter()
+        .chain(kinds().flat_map(|kind| kind.flags()));
     match flags
         .map(|flag| format!(" {flag} "))
         .find(|flag| command.contains(flag) && !given_flags.contains(flag))

@@ -72,6 +72,9 @@ fn open_project(invocation: &mut Invocation, stop_flag: &AtomicBool) -> Result<(
     let CliArgs { command, common: global_args } = &mut invocation.args;
     if command.needs_system() {
         invocation.program_name += &global_args.timeouts.to_cli_flags();
+        if let Some(line) = &global_args.old_program {
+            invocation.program_name += &format!(" --old-program {}", shell_quote(line));
+        }
         // Under `cargo test`, the test function itself selects the component.
         if global_args.invoked_as.is_none() {
             invocation.program_name += &global_args.component_flags.to_cli_flags();
@@ -229,6 +232,9 @@ pub(crate) fn start_systems(
             (_, _) => CliError::usage(message),
         }
     })?;
+    if command.needs_system() {
+        program::start_old_program(command, global_args).map_err(CliError::usage)?;
+    }
     let systems = systems_with_program.unwrap_or_else(|| systems.to_vec());
     if let (Some(project), Some(overrides)) = (&global_args.project, command.override_args()) {
         let errors = [
@@ -319,6 +325,11 @@ fn apply_project(CliArgs { command, common: global_args }: &mut CliArgs, mut pro
         global_args.only_part,
         global_args.test_name.as_deref(),
     );
+    // The project's old release belongs to its own Raft, and a runner's test may have another.
+    let identity = project.identity(TestedPart::Cluster);
+    if global_args.test_name.is_some() && identity.is_none_or(|identity| identity.is_other_than(&project)) {
+        project.old_program = None;
+    }
     if global_args.program.is_some() {
         (project.program, project.system) = (None, None);
     } else if project.program.is_some() && command.needs_system() && global_args.covers_cluster() {

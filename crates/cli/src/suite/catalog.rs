@@ -5,7 +5,9 @@
 //! bugs, as measured in `reports/zoo.json`. An external program has a far smaller budget, so its shares
 //! favour short runs that combine features over the long ones that find the rarest bugs.
 
-use crate::suite::probe::FeatureProbe;
+use crate::project::UpgradeSupport;
+use crate::suite::probe::{FeatureProbe, OptionValues};
+use crate::suite::upgrade::UpgradeKind;
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::replica::Limitation;
@@ -36,6 +38,8 @@ pub(crate) struct SuiteScenario {
     forces_timeout: bool,
     /// Whether every correct Raft meets the scenario's expectations.
     pub(super) has_general_expectations: bool,
+    /// `None` for a scenario with one release.
+    upgrade: Option<UpgradeKind>,
 }
 
 /// The options or the action that a system must support. Otherwise the suite skips the scenario.
@@ -80,6 +84,7 @@ const fn randomized(source_name: &'static str, steps_per_run: u64, budget_share:
         requirement,
         forces_timeout: false,
         has_general_expectations: false,
+        upgrade: None,
     }
 }
 
@@ -275,7 +280,11 @@ impl SuiteScenario {
         Self { requirement, ..self }
     }
 
-    const fn for_programs(self, program_steps_per_run: u64, program_share: u64) -> Self {
+    pub(super) const fn upgrading(self, kind: UpgradeKind) -> Self {
+        Self { upgrade: Some(kind), ..self }
+    }
+
+    pub(super) const fn for_programs(self, program_steps_per_run: u64, program_share: u64) -> Self {
         Self { program_steps_per_run, program_share, ..self }
     }
 
@@ -285,6 +294,15 @@ impl SuiteScenario {
 
     const fn with_request_backlog(self) -> Self {
         Self { has_request_backlog: true, ..self }
+    }
+
+    pub(crate) fn has_two_releases(&self) -> bool {
+        self.upgrade.is_some()
+    }
+
+    /// Returns false if the scenario has a kind of upgrade that the product does not support.
+    pub(crate) fn fits(&self, support: UpgradeSupport) -> bool {
+        self.upgrade.is_none_or(|kind| kind.is_supported(support))
     }
 
     pub(crate) fn budget_share(&self, system: &str) -> u64 {
@@ -355,6 +373,9 @@ impl SuiteScenario {
 
     /// Describes a feature that the scenario needs and the system lacks, if there is one.
     pub(crate) fn missing_feature(&self, probe: &mut FeatureProbe) -> Option<String> {
+        if self.has_two_releases() && !probe.accepts_options(OptionValues::new()) {
+            return Some("an old release (`old_program` or --old-program)".to_owned());
+        }
         if self.forces_timeout && probe.rejects_forced_timeouts() {
             return Some("the action `timeout`".to_owned());
         }

@@ -10,21 +10,26 @@ mod catalog;
 mod coverage;
 pub(crate) mod features;
 mod probe;
+mod upgrade;
 
 pub(crate) use adapt::{adapt_to_preset, adapted_options};
 pub(crate) use baseline::BASELINE_SCENARIOS;
 pub(crate) use catalog::{SUITE_SCENARIOS, SuiteScenario};
 pub(crate) use probe::FeatureProbe;
+pub(crate) use upgrade::UPGRADE_SCENARIOS;
 
 use whitewater_systems::{SYSTEMS, SystemEntry};
+
+/// The scenarios that `test` can run.
+pub(crate) fn all_scenarios() -> impl Iterator<Item = &'static SuiteScenario> {
+    SUITE_SCENARIOS.iter().chain(UPGRADE_SCENARIOS).chain(BASELINE_SCENARIOS)
+}
 
 /// Finds a suite scenario by its full name, such as `suite/small`.
 pub(crate) fn find_scenario(name: &str) -> Option<&'static SuiteScenario> {
     let name = name.strip_prefix("suite/")?;
     let feature_checks = features::FEATURE_CHECKS.into_iter().chain([&features::BASIC_CHECK]);
-    SUITE_SCENARIOS
-        .iter()
-        .chain(BASELINE_SCENARIOS)
+    all_scenarios()
         .chain(feature_checks.map(|check| &check.scenario))
         .find(|scenario| scenario.name() == name)
 }
@@ -48,7 +53,9 @@ pub(crate) fn adapted_text(
     uses_default_config: bool,
 ) -> Option<Result<String, String>> {
     find_scenario(name).map(|suite_scenario| {
-        adapt::adapt_scenario(suite_scenario, &mut FeatureProbe::new(system), uses_default_config)
+        let new_probe =
+            if suite_scenario.has_two_releases() { FeatureProbe::for_upgrades } else { FeatureProbe::new };
+        adapt::adapt_scenario(suite_scenario, &mut new_probe(system), uses_default_config)
     })
 }
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::rc::Rc;
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::plan::{MEMBERS_OPTION, Plan};
+use whitewater_scenario::plan::{MEMBERS_OPTION, Plan, Release, ReleasePlan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::replica::{Ability, Limitation};
 use whitewater_sim::run::{Runner, Settings};
@@ -32,6 +32,13 @@ impl FeatureProbe {
         let (runner, plan) = ((system.runner)(), minimal_plan(system.name, &[]));
         let mut probe = Self { system_name: system.name, runner, plan, accepts_unknown_options: false };
         probe.accepts_unknown_options = probe.supports_option("no_such_option");
+        probe
+    }
+
+    /// A probe for the scenarios with two releases. It accepts only what a mixed cluster can do.
+    pub(crate) fn for_upgrades(system: &SystemEntry) -> Self {
+        let mut probe = Self::new(system);
+        probe.plan.releases.old_nodes = NodeId(0).bit();
         probe
     }
 
@@ -93,7 +100,12 @@ impl FeatureProbe {
     /// Returns true if the system supports the action `transfer`, `snapshot` or `timeout`.
     pub(crate) fn supports_action(&mut self, name: &str) -> bool {
         let action = json!({ "at": "1ms", "do": { name: { "node": "n1" } } });
-        self.runner.refusal(&minimal_plan(self.system_name, &[action])).is_none()
+        let plan = minimal_plan(self.system_name, &[action]);
+        // A mixed cluster is accepted if either release has the feature, so ask each alone.
+        Release::ALL.into_iter().all(|release| {
+            let releases = ReleasePlan { control: Some(release), ..self.plan.releases };
+            self.runner.refusal(&Plan { releases, ..plan.clone() }).is_none()
+        })
     }
 
     pub(crate) fn reuses_ids(&self) -> bool {

@@ -114,6 +114,14 @@ pub(crate) struct CauseCountsJson {
     known: Vec<CauseCountJson>,
     new: Vec<CauseCountJson>,
     known_runs: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    old_release: Option<OldReleaseJson>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct OldReleaseJson {
+    causes: Vec<CauseCountJson>,
+    ended_runs: u64,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -143,17 +151,28 @@ impl CauseCountsJson {
                 runs_by_scenario,
             }
         };
-        (!counts.known.is_empty() || !counts.new.is_empty()).then(|| Self {
+        let old_release = (!counts.old_release.is_empty()).then(|| OldReleaseJson {
+            causes: counts.old_release.iter().map(to_json).collect(),
+            ended_runs: counts.ended_by_old_release,
+        });
+        (!counts.known.is_empty() || !counts.new.is_empty() || old_release.is_some()).then(|| Self {
             known: counts.known.iter().map(to_json).collect(),
             new: counts.new.iter().map(to_json).collect(),
             known_runs: counts.known_runs,
+            old_release,
         })
     }
 
     pub(crate) fn restore(self) -> Result<CauseCounts, String> {
         let mut counts = CauseCounts::default();
         counts.known_runs = self.known_runs;
-        for (list, causes) in [(self.known, &mut counts.known), (self.new, &mut counts.new)] {
+        let old_release = self.old_release.unwrap_or_default();
+        counts.ended_by_old_release = old_release.ended_runs;
+        for (list, causes) in [
+            (self.known, &mut counts.known),
+            (self.new, &mut counts.new),
+            (old_release.causes, &mut counts.old_release),
+        ] {
             for json in list {
                 let cause = Cause::parse(&json.property, &json.cause).map_err(invalid_report_error)?;
                 let by_scenario = json.runs_by_scenario.into_iter();

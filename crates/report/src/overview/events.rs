@@ -14,8 +14,8 @@ use std::ops::Range;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::family::Family;
-use whitewater_scenario::plan::{Action, Plan, TimelineEntry};
-use whitewater_scenario::text::node_ranges;
+use whitewater_scenario::plan::{Action, Plan, Release, TimelineEntry};
+use whitewater_scenario::text::{node_ranges, on_release};
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{PartitionShape, Record, RecordKind};
 use whitewater_sim::{ActionReport, FaultEffect, FaultPeriod, FaultedMessages, Periods};
@@ -61,6 +61,8 @@ enum Act {
     Crash,
     Exit,
     Restart,
+    /// A first start, an upgrade or a rollback.
+    StartOn(Release),
     StartWith {
         entries: u32,
     },
@@ -83,6 +85,7 @@ impl Act {
             Self::Crash => if is_plural { "crash" } else { "crashes" }.to_owned(),
             Self::Exit => format!("exit{ending}"),
             Self::Restart => format!("restart{ending}"),
+            Self::StartOn(release) => format!("start{ending}{}", on_release(Some(release))),
             Self::StartWith { entries } => format!("start{ending} with {}", format_entry_count(entries)),
             Self::StepDown => format!("step{ending} down"),
             Self::LoseElections => format!("keep{ending} losing elections"),
@@ -111,6 +114,16 @@ impl Event {
     }
 }
 
+/// Each start of a node on another release than before, by its position.
+fn release_events(records: &[Record]) -> impl Iterator<Item = (usize, Event)> {
+    let mut releases = BTreeMap::new();
+    records.iter().enumerate().filter_map(move |(position, record)| {
+        let TraceEvent::Started { release: Some(release), .. } = record.event() else { return None };
+        let has_changed = releases.insert(record.node, release) != Some(release);
+        has_changed.then(|| (position, Event::of_node(record, Rank::Plot, Act::StartOn(release))))
+    })
+}
+
 /// Lists the events in `records`, which must not include the recovery check.
 pub(super) fn scenario_events(
     records: &[Record],
@@ -120,6 +133,7 @@ pub(super) fn scenario_events(
     // An election's line here also names rival leaders, so it replaces that of the key events.
     let mut by_position = fault_events(records, timeline, &periods.actions.timeline);
     by_position.extend(node_events(records, timeline));
+    by_position.extend(release_events(records));
     let mut events: Vec<Event> = Vec::new();
     for mut event in by_position.into_values() {
         let EventKind::Nodes(nodes, act) = &mut event.kind else {

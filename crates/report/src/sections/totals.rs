@@ -177,6 +177,7 @@ fn counted_as(action: &Action) -> Option<(Family, &'static str)> {
         Action::Administer(_, AdminRequest::SwapDisk) => return Some((Family::Wipe, "swap_disk")),
         Action::Restore(..) => "restore",
         Action::RestartWith(..) => "restart",
+        Action::Upgrade(..) => "upgrade",
         Action::Intercept(_, interference) => match interference {
             Interference::Drop => "drop",
             Interference::Hold => "hold",

@@ -1,5 +1,6 @@
 //! Lists what one run has left unchecked, for the commands that show a single run.
 
+use crate::sections::exemptions::describe_cause;
 use crate::sections::preset::validation_notes;
 use crate::subject::Subject;
 use std::slice;
@@ -49,6 +50,10 @@ pub fn unchecked_in_run(subject: &Subject, verdict: &Verdict) -> Vec<String> {
         );
     }
     notes.extend(subject.scenario.plan(verdict.seed).allow_stale_reads.then(|| STALE_READS_NOTE.to_owned()));
+    let old_causes = verdict.details.releases.iter().flat_map(|releases| &releases.old_release_causes);
+    notes.extend(
+        old_causes.map(|cause| format!("the old release fails by itself: `{}`", describe_cause(cause))),
+    );
     notes.extend(verdict.has_late_commits().then(|| LATE_COMMITS_NOTE.to_owned()));
     notes.extend(verdict.has_late_condition().then(|| LATE_CONDITION_NOTE.to_owned()));
     notes.extend(validation_notes(slice::from_ref(subject)));

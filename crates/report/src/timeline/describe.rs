@@ -4,6 +4,7 @@ use crate::timeline::append_fields::AppendFields;
 use whitewater_campaign::role_name;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_scenario::plan::Direction;
+use whitewater_scenario::text::on_release;
 use whitewater_scenario::text::{format_duration, format_rate, node_ranges};
 use whitewater_sim::contract_types::Transferred;
 use whitewater_sim::decoded::{LinkState, Partition, Payload, TraceEvent, TracedMessage};
@@ -44,12 +45,17 @@ pub(crate) fn describe_event_with(record: &Record, fields: AppendFields) -> Stri
     // Every node boots at time 0, so a later `Started` event is a restart.
     let start_verb = if record.time == 0 { "starts" } else { "restarts" };
     match record.event() {
-        TraceEvent::Started { term, last_index, snapshot_index: 0 } => {
-            format!("{start_verb} in term {term} with {}", format_entry_count(last_index))
-        }
-        TraceEvent::Started { term, last_index, snapshot_index } => {
+        TraceEvent::Started { term, last_index, snapshot_index: 0, release } => {
             format!(
-                "{start_verb} in term {term} with a snapshot at index {snapshot_index} and {}",
+                "{start_verb}{} in term {term} with {}",
+                on_release(release),
+                format_entry_count(last_index)
+            )
+        }
+        TraceEvent::Started { term, last_index, snapshot_index, release } => {
+            format!(
+                "{start_verb}{} in term {term} with a snapshot at index {snapshot_index} and {}",
+                on_release(release),
                 format_entry_count(last_index.saturating_sub(snapshot_index))
             )
         }

@@ -114,16 +114,16 @@ pub(crate) fn event_name_and_fields(
     let message_fields = |message| message_fields(message, known);
     let fields = EventFields::default();
     match record.event() {
-        TraceEvent::Started { term, last_index, snapshot_index: 0 } => {
-            ("started", fields.with_number("term", term).with_number("entries", last_index))
-        }
-        TraceEvent::Started { term, last_index, snapshot_index } => (
-            "started",
-            fields
+        TraceEvent::Started { term, last_index, snapshot_index, release } => {
+            let fields = fields
                 .with_number("term", term)
                 .with_number("entries", last_index.saturating_sub(snapshot_index))
-                .with_number("snapshot", snapshot_index),
-        ),
+                .with_optional_number("snapshot", Some(snapshot_index).filter(|index| *index > 0));
+            match release {
+                None => ("started", fields),
+                Some(release) => ("started", fields.with_keyword("release", release.name())),
+            }
+        }
         TraceEvent::ElectionTimeout => ("election_timeout", fields),
         TraceEvent::Interval { timer: timer_id } => {
             ("interval", fields.with_optional_number("timer", timer_id))

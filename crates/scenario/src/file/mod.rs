@@ -97,6 +97,8 @@ pub(crate) struct ScenarioFile {
     /// The Raft implementation under test. Default: `whitewater`, the built-in Raft.
     #[serde(default)]
     pub(crate) system: SystemSpec,
+    /// The nodes that start on the previous release, `old_program`: `"all"`, a node, or a list of nodes. Default: none.
+    pub(crate) old_nodes: Option<TargetSpec>,
     /// Makes the built-in Raft behave like a product, by changing the defaults of the timeouts, the system's options,
     /// `network.in_order` and `client_retries`.
     pub(crate) preset: Option<Preset>,

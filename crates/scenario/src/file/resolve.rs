@@ -10,6 +10,7 @@ use crate::file::distribution::DistributionSpec;
 use crate::file::expect::Expectation;
 use crate::file::probability::Probability;
 use crate::file::random_value::{MaybeRandom, Sampler};
+use crate::file::target::TargetSpec;
 use crate::file::trigger::WhenSpec;
 use crate::file::{
     ChaosSpec, ClockSpec, CrashMode, FaultChoice, InitialStateSpec, LinkOverride, NetworkSpec, ScenarioFile,
@@ -20,7 +21,7 @@ use crate::model::geography::Geography;
 use crate::model::plan;
 use crate::model::plan::{
     Awaited, ChaosTrigger, Claim, ClockPlan, DiskPlan, InitialState, LinkPlan, NetworkPlan, Plan,
-    TimelineEntry, Timing, Trigger,
+    ReleasePlan, Target, TimelineEntry, Timing, Trigger,
 };
 use crate::predicate::Condition;
 use crate::random::distribution::Distribution;
@@ -61,6 +62,7 @@ impl ScenarioFile {
                 .map(|deadline| sampler.sample(&root_path.field("settle_within"), deadline).0),
             settles: self.settle,
             system: self.system.resolve(sampler, &root_path.field("system")),
+            releases: self.resolve_releases((1 << node_count) - 1),
             timing: self.resolve_timing(sampler, root_path),
             network: self.network.resolve(
                 sampler,
@@ -114,6 +116,12 @@ impl ScenarioFile {
             plan.drawn.retain(|(path, _)| paths.insert(path.clone()));
         }
         plan
+    }
+
+    fn resolve_releases(&self, all_nodes: u64) -> ReleasePlan {
+        // Validation admits no other role than `all`.
+        let to_mask = |spec: TargetSpec| if let Target::Nodes(nodes) = spec.0 { nodes } else { all_nodes };
+        ReleasePlan { old_nodes: self.old_nodes.map_or(0, to_mask), control: None }
     }
 
     fn resolve_disk(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> DiskPlan {

@@ -12,3 +12,4 @@ pub mod per_node;
 pub mod plan;
 mod region_links;
 pub(crate) mod timeline;
+mod upgrade;

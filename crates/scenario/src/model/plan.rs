@@ -16,6 +16,7 @@ pub use crate::model::claims::{Claim, Quantifier};
 pub use crate::model::clients::{ClientRetries, DEFAULT_CLIENT_TIMEOUT, DEFAULT_OUTAGE_THRESHOLD};
 pub use crate::model::geography::{ClientPlace, Geography};
 pub use crate::model::timeline::{Awaited, Chaos, ChaosTrigger, FaultChoice, TimelineEntry, Trigger};
+pub use crate::model::upgrade::{Release, ReleasePlan};
 
 use crate::model::action::Family;
 use crate::model::measure::{Measure, MeasureBound};
@@ -46,6 +47,8 @@ pub struct Plan {
     pub settles: bool,
     /// The system under test.
     pub system: SystemConfig,
+    /// Which nodes start on the system's previous release.
+    pub releases: ReleasePlan,
     /// The timeouts of the cluster.
     pub timing: Timing,
     /// Network latency and faults.
@@ -220,7 +223,7 @@ pub const FEATURE_OPTIONS: [&str; 7] = [
 ];
 
 /// The options that a restart cannot change, because other nodes rely on their values.
-pub(crate) const FIXED_OPTIONS: [&str; 3] = [MEMBERS_OPTION, "lease_reads", "lease_drift"];
+pub const FIXED_OPTIONS: [&str; 3] = [MEMBERS_OPTION, "lease_reads", "lease_drift"];
 
 /// The name of the system that runs an external program written in another language.
 pub const EXTERNAL_SYSTEM: &str = "program";

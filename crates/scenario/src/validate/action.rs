@@ -73,6 +73,7 @@ impl Action {
             Self::Replace(args) => validator.check_membership_request(args.membership_request(), path),
             Self::Members(args) => validator.check_membership_request(args.membership_request(), path),
             Self::Wipe(_)
+            | Self::Upgrade(_)
             | Self::Backup(_)
             | Self::Restore(_)
             | Self::Heartbeat(_)

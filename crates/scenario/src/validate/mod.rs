@@ -30,6 +30,7 @@ use crate::file::system::with_option_path;
 use crate::file::target::highest_node_number;
 use crate::file::{ClockSpec, LinkOverride, MAX_KEYS, ScenarioFile, SeedMode};
 use crate::model::action::node_names::NodeReference;
+use crate::model::plan::Target;
 use crate::syntax::diagnostic::Severity;
 use crate::syntax::path::{JsonPath, PathStep};
 use crate::syntax::problem::{MAX_PROBLEMS, Problem};
@@ -157,6 +158,7 @@ impl Validator<'_> {
         nodes_with_overrides
             .into_iter()
             .for_each(|node| self.check_nodes_exist(&system_path.field(&node.to_string()), node.bit()));
+        self.check_old_nodes(file, &root_path.field("old_nodes"));
         self.check_timing(file, root_path);
         self.check_network(file, &root_path.field("network"));
         self.check_regions(file, &root_path.field("regions"));
@@ -281,6 +283,17 @@ impl Validator<'_> {
     }
 
     /// Reports an error if the bitmask contains a node outside the cluster.
+    fn check_old_nodes(&mut self, file: &ScenarioFile, path: &JsonPath<'_>) {
+        match file.old_nodes.map(|spec| spec.0) {
+            None | Some(Target::All) => {}
+            Some(Target::Nodes(nodes)) => self.check_nodes_exist(path, nodes),
+            Some(_) => {
+                let message = "expected \"all\", a node such as \"n3\", or a list of nodes";
+                self.report_problem(path, message.to_owned());
+            }
+        }
+    }
+
     fn check_nodes_exist(&mut self, path: &JsonPath<'_>, node_mask: u64) {
         if highest_node_number(node_mask) > self.min_node_count {
             let message = format!(

@@ -57,6 +57,9 @@ pub(crate) fn format_plan(
         file_json.push_field("settle", Json::Scalar("false".to_owned()));
     }
     add_system_field(&mut file_json, &plan.system);
+    if plan.releases.old_nodes != 0 {
+        file_json.push_field("old_nodes", nodes_to_json(plan.releases.old_nodes));
+    }
     add_timing_fields(&mut file_json, &plan.timing);
     if let Some(capacity) = &plan.capacity {
         file_json.push_field("capacity", capacity_to_json(capacity, has_slowdown(plan), failure.is_some()));

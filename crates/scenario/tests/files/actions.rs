@@ -170,11 +170,13 @@ fn actions_for_fully_scripted_scenarios_parse() {
 
 #[test]
 fn operator_actions_parse_and_survive_a_round_trip() {
-    use whitewater_scenario::plan::LossDetection;
+    use whitewater_scenario::plan::{LossDetection, Release};
     use whitewater_scenario::scenario::Scenario;
     let options = [("a".to_owned(), 1), ("b".to_owned(), 7)].into();
     for (name, arguments, is_beyond_raft, action) in [
         ("backup", "", false, Action::Backup(Target::Leader)),
+        ("upgrade", "", false, Action::Upgrade(Target::Leader, Release::New)),
+        ("upgrade", "rollback: true", false, Action::Upgrade(Target::Leader, Release::Old)),
         ("wipe", "", false, Action::Wipe(Target::Leader, LossDetection::Required)),
         ("wipe", "if_detected: true", true, Action::Wipe(Target::Leader, LossDetection::SkipIfMissing)),
         ("restore", "", false, Action::Restore(Target::Leader, LossDetection::Required)),

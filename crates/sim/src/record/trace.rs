@@ -14,6 +14,7 @@ pub use crate::record::node_log::{LogLine, NodeLog};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordKind {
     /// The process started from its disk, with a log up to index `a`. A snapshot covered the first `b` entries.
+    /// `peer` encodes its release.
     Started,
     /// The election timer fired.
     ElectionTimeout,

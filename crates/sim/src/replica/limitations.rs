@@ -73,6 +73,7 @@ pub(crate) fn needs_disk(action: &Action) -> bool {
             | Action::Backup(_)
             | Action::Restore(..)
             | Action::RestartWith(..)
+            | Action::Upgrade(..)
             | Action::Administer(_, AdminRequest::ReplaceDisk | AdminRequest::SwapDisk)
     )
 }

@@ -43,7 +43,7 @@ use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::{MessageInfo, Observe};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
-use whitewater_scenario::plan::{SystemConfig, Timing};
+use whitewater_scenario::plan::{Release, SystemConfig, Timing};
 
 /// A configured Raft implementation: the factory for its nodes.
 pub trait System: Sized {
@@ -66,6 +66,13 @@ pub trait System: Sized {
     /// If an option is not supported, or must not change. The error should name it.
     fn reconfigure(&self, config: &SystemConfig) -> Result<Self, Unsupported> {
         Self::configure(config)
+    }
+
+    /// This system as one of the two releases of an upgrade test. Not part of the stable API.
+    #[doc(hidden)]
+    fn in_release(self, _release: Release) -> Result<Self, Unsupported> {
+        let reason = "`old_nodes` and `upgrade` need `--program` and `--old-program`; a Rust adapter cannot test an upgrade";
+        Err(Unsupported(reason.to_owned()))
     }
 
     /// The value in force of an option that the system may override, for example because another option implies it.

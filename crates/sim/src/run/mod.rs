@@ -314,6 +314,11 @@ impl<S: System> Runner for Simulation<S> {
         bounds: Bounds,
         granularity: Granularity,
     ) -> Result<Option<Box<dyn Explorer + '_>>, Unsupported> {
+        if plan.has_two_releases() {
+            return Err(Unsupported(
+                "a search covers one release; remove `old_nodes` and `upgrade`".to_owned(),
+            ));
+        }
         Ok(Some(Box::new(Exploration::<S>::new(
             plan,
             bounds,
@@ -461,6 +466,7 @@ impl<S: System> Simulation<S> {
             overridden_options,
             first_miss: world.expectation_watcher.first_miss(),
             excuse,
+            releases: world.systems.releases.take(),
             useless_leader: recovery.stall.and_then(|stall| stall.useless_leader),
         };
         self.reusable_buffers = Some((world.environment, world.payloads));

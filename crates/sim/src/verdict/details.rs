@@ -4,6 +4,7 @@ use crate::record::admin_requests::AdminCounts;
 use crate::record::periods::Periods;
 use crate::record::trace::Record;
 use crate::record::uncaught_errors::UncaughtErrors;
+use crate::releases::Releases;
 use whitewater_check::departures::Departures;
 use whitewater_check::exemptions::Cause;
 use whitewater_check::exercised::ExercisedChecks;
@@ -32,6 +33,8 @@ pub struct RunDetails {
     pub first_miss: Option<Nanos>,
     /// Why the first excused stage of the recovery check could not pass, even if a later stage has stalled.
     pub excuse: Option<String>,
+    /// In an upgrade test, the release of each node.
+    pub releases: Option<Releases>,
     /// The leader that has stalled the cluster, if any.
     pub useless_leader: Option<UselessLeader>,
 }

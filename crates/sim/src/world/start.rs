@@ -3,6 +3,7 @@
 use crate::node::disk::TornWrite;
 use crate::node::process::Shutdown;
 use crate::queue::event::ScheduledEvent;
+use crate::record::decoded::encode_release;
 use crate::record::trace::{RecordDetail, RecordKind};
 use crate::replica::effects::Effects;
 use crate::replica::{Ability, StartState, System};
@@ -99,11 +100,16 @@ impl<S: System> World<S> {
             torn: torn_write.as_ref().map(TornWrite::as_torn_record),
         };
         self.current_node = node;
+        let live_nodes = self.view().live_nodes();
+        if let Some(releases) = &mut self.systems.releases {
+            releases.record_start(node, live_nodes);
+        }
         self.environment.begin_step(node, false);
         let last_index = start_state.snapshot.last_index + log.len() as u64;
         self.environment.digest.add_words(start_state.hard_state.term, last_index);
         let (term, snapshot_index) = (start_state.hard_state.term, start_state.snapshot.last_index);
-        let detail = RecordDetail { term, a: last_index, b: snapshot_index, ..RecordDetail::default() };
+        let peer = encode_release(self.systems.release_of(node));
+        let detail = RecordDetail { term, a: last_index, b: snapshot_index, peer, ..RecordDetail::default() };
         self.environment.trace_node_event(node, RecordKind::Started, detail);
         if self.environment.trace_contents.is_enabled() {
             self.environment.trace_written_data(Some(start_state.hard_state), None);

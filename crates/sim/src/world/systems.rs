@@ -1,6 +1,7 @@
-//! Holds one configured instance of the system under test for each distinct set of node options.
+//! Holds one configured instance of the system under test for each distinct set of node options and release.
 //! Usually all nodes share one instance.
 
+use crate::releases::Releases;
 use crate::replica::{
     Ability, ElectionTimer, Limitation, System, Unsupported, UnsupportedChange, lacks_persistence,
 };
@@ -12,7 +13,7 @@ use whitewater_check::membership::Membership;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::per_node::split_node_prefix;
 use whitewater_scenario::plan::{
-    Action, AdminRequest, LossDetection, MEMBERS_OPTION, Plan, SystemConfig, Target,
+    Action, AdminRequest, LossDetection, MEMBERS_OPTION, Plan, Release, SystemConfig, Target,
 };
 
 /// Maps each node to its configured instance of the system under test.
@@ -20,6 +21,8 @@ pub(crate) struct NodeSystems<S> {
     distinct_systems: Vec<S>,
     /// For each node, the index of the node's system in the list of distinct systems.
     system_index_by_node: Vec<usize>,
+    /// `None` unless the run has two releases.
+    pub(crate) releases: Option<Releases>,
 }
 
 impl<S: System> NodeSystems<S> {
@@ -43,17 +46,27 @@ impl<S: System> NodeSystems<S> {
             return Err(Unsupported(reason));
         }
         S::check_timing(plan.timing)?;
-        let mut configs: Vec<Cow<'_, SystemConfig>> = Vec::new();
-        let mut system_index_for = |node: u8| {
-            let node_config = config.for_node(NodeId(node));
+        let releases = Releases::of(plan);
+        let mut configs: Vec<(Cow<'_, SystemConfig>, Option<Release>)> = Vec::new();
+        let mut system_index_for = |node: NodeId, release: Option<Release>| {
+            let node_config = (config.for_node(node), release);
             configs.iter().position(|existing_config| *existing_config == node_config).unwrap_or_else(|| {
                 configs.push(node_config);
                 configs.len() - 1
             })
         };
-        let system_index_by_node = (0..node_count).map(&mut system_index_for).collect();
-        let distinct_systems: Vec<S> =
-            configs.iter().map(|config| configure_system(config)).collect::<Result<_, _>>()?;
+        let system_index_by_node = (0..node_count)
+            .map(NodeId)
+            .map(|node| system_index_for(node, releases.as_ref().map(|releases| releases.current(node))))
+            .collect();
+        // A release that no node starts on must be fit for the plan too, and may have the features that it needs.
+        for release in Release::ALL.into_iter().filter(|_| releases.is_some()) {
+            system_index_for(NodeId(0), Some(release));
+        }
+        let distinct_systems: Vec<S> = configs
+            .iter()
+            .map(|(config, release)| in_release(configure_system(config)?, *release, plan))
+            .collect::<Result<_, _>>()?;
         // The checkers use one set of quorum sizes for the whole cluster.
         if distinct_systems.iter().any(|system| system.quorum_sizes() != distinct_systems[0].quorum_sizes()) {
             let reason =
@@ -69,7 +82,7 @@ impl<S: System> NodeSystems<S> {
         {
             return Err(missing_ability_error(&config.name, ability, &required_by));
         }
-        let systems = Self { distinct_systems, system_index_by_node };
+        let systems = Self { distinct_systems, system_index_by_node, releases };
         systems.validate_restart_options(plan)?;
         // A scripted scenario depends on its forced election timeouts, so reject the scenario if they
         // cannot work. A scenario with random faults is still useful without them.
@@ -93,23 +106,25 @@ impl<S: System> NodeSystems<S> {
             // Usually all nodes have the same options, and one check is enough.
             nodes.dedup_by_key(|node| self.system_index_by_node[node.slot()]);
             for node in nodes {
-                self.with_changed_options(plan, node, options)
+                self.for_restart(plan, node, options, None)
                     .map_err(|reason| Unsupported(format!("{reason} (in the `restart` of {location})")))?;
             }
         }
         Ok(())
     }
 
-    /// Configures the system that `node` would run after a restart with these options changed.
-    pub(crate) fn with_changed_options(
+    /// Configures the system that `node` would run after a restart with these options changed, and on `release` if that is set.
+    pub(crate) fn for_restart(
         &self,
         plan: &Plan,
         node: NodeId,
         options: &BTreeMap<String, u64>,
+        release: Option<Release>,
     ) -> Result<S, Unsupported> {
         let (old_system, mut config) = (self.for_node(node), plan.system.for_node(node).into_owned());
         config.options.extend(options.clone());
         let system = catch_configuration_panic(&config, || old_system.reconfigure(&config))?;
+        let system = in_release(system, release.or(self.release_of(node)), plan)?;
         if system.quorum_sizes() != old_system.quorum_sizes() {
             let reason = "the options change the quorum sizes, which must be equal on all nodes";
             return Err(Unsupported(reason.to_owned()));
@@ -136,6 +151,11 @@ impl<S: System> NodeSystems<S> {
             }
         }
         overridden
+    }
+
+    /// The release that `node` runs, if the run has two.
+    pub(crate) fn release_of(&self, node: NodeId) -> Option<Release> {
+        self.releases.as_ref().map(|releases| releases.current(node))
     }
 
     /// Makes `node` run `system` from its next start on.
@@ -198,6 +218,13 @@ impl<S: System> Declarations for NodeSystems<S> {
 
     fn is_kit(&self) -> bool {
         S::limitations().contains(&Limitation::Kit)
+    }
+}
+
+fn in_release<S: System>(system: S, release: Option<Release>, plan: &Plan) -> Result<S, Unsupported> {
+    match release {
+        None => Ok(system),
+        Some(release) => system.in_release(plan.releases.control.unwrap_or(release)),
     }
 }
 

@@ -3,12 +3,12 @@
 use crate::program::errors::fail_step;
 use crate::program::link::cluster_size;
 use crate::program::protocol::{self, CommandName, Members, Sent};
-use std::collections::BTreeMap;
+use crate::program::stored::RunStore;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageInfo, MessageName};
 use whitewater_check::types::{Command, Entry, NodeId};
 use whitewater_scenario::text::nodes_in_mask;
-use whitewater_sim::contract_types::{Snapshot, StateName};
+use whitewater_sim::contract_types::Snapshot;
 
 /// The highest client number in a command. Higher numbers are reserved for commands that encode a
 /// cluster configuration.
@@ -80,17 +80,12 @@ pub(super) fn decode_entry(entry: &protocol::Entry<'_>) -> Entry {
     }
 }
 
-/// Converts a protocol snapshot to the simulator's type. `captured_states` maps the names that the program
-/// passed to `capture` to the captured state machine copies.
-pub(super) fn decode_snapshot(
-    snapshot: &protocol::Snapshot<'_>,
-    captured_states: &BTreeMap<String, StateName>,
-) -> Snapshot {
-    let state_name = snapshot.state.as_ref();
-    let state = captured_states.get(state_name).unwrap_or_else(|| {
-        fail_step(format!("unknown snapshot state `{state_name}`; create it with `capture` first"))
+/// Converts a protocol snapshot to the simulator's type.
+pub(super) fn decode_snapshot(snapshot: &protocol::Snapshot<'_>, store: &RunStore) -> Snapshot {
+    let state = store.captured_state(snapshot).unwrap_or_else(|| {
+        fail_step(format!("unknown snapshot state `{}`; create it with `capture` first", snapshot.state))
     });
-    Snapshot { last_index: snapshot.last_index, last_term: snapshot.last_term, state: *state }
+    Snapshot { last_index: snapshot.last_index, last_term: snapshot.last_term, state }
 }
 
 /// Summarizes a sent message for the checkers.

@@ -1,7 +1,9 @@
 //! Validates what an external program declares in its `hello` (handshake) response: the invariant
-//! checks that it opts out of, its quorum sizes, its limitations, its membership changes and its time scale.
+//! checks that it opts out of, its quorum sizes, its limitations, its membership changes and its time scale. Also checks that
+//! two releases can share a cluster.
 
 use crate::program::errors::sanitize_line;
+use crate::program::link::RegisteredProgram;
 use crate::program::protocol::{ChangeKind, Hello};
 use crate::program::time_scale::MAX_TIME_SCALE;
 use std::fmt::Display;
@@ -80,6 +82,34 @@ pub(super) fn validate_time_scale(hello: &Hello) -> Result<(), String> {
             "invalid `time_scale` in the response to `hello`: {scale}; use 1 to {MAX_TIME_SCALE}"
         )),
     }
+}
+
+/// Says why the simulator cannot run the nodes of these two releases together.
+pub(super) fn validate_pair(old: &RegisteredProgram, new: &RegisteredProgram) -> Result<(), String> {
+    for (name, hello) in [("old", &old.hello), ("new", &new.hello)] {
+        if hello.no_persistence {
+            return Err(format!(
+                "the {name} release declares `no_persistence`, but an upgrade restarts nodes"
+            ));
+        }
+        if hello.message_references && !hello.portable {
+            return Err(format!(
+                "the {name} release sends messages by reference, which the other cannot read. With a kit or the Go \
+                 client, run `whitewater refresh` in its source; otherwise serialize them, and declare `portable`"
+            ));
+        }
+    }
+    if old.hello.index_offset != new.hello.index_offset {
+        let offsets = [old, new].map(|program| program.hello.index_offset);
+        return Err(format!(
+            "their `index_offset` is {} and {}, so they number the same entries differently",
+            offsets[0], offsets[1]
+        ));
+    }
+    if old.quorum_sizes != new.quorum_sizes {
+        return Err("they declare different `quorums`, but the checks need one set for a cluster".to_owned());
+    }
+    Ok(())
 }
 
 fn parse_invariant(name: &str) -> Result<Property, String> {

@@ -2,10 +2,10 @@
 //!
 //! The simulator waits for a response in the middle of a step. Each concurrent run (a `slot` in
 //! the line protocol) therefore executes in a coroutine, which is suspended until every other run
-//! also has an event to send.
+//! also has an event to send. In an upgrade test, each release has its own process and its own batches.
 
 use crate::program::link::{
-    Peer, ProcessConnection, replace_connection, run_with_peer, take_connection, unexpected_output_error,
+    Peer, RunConnection, replace_connection, run_with_peers, take_connection, unexpected_output_error,
     without_connection,
 };
 use generator::{Generator, Gn};
@@ -14,6 +14,7 @@ use std::collections::VecDeque;
 use std::io::Write;
 use std::rc::Rc;
 use std::sync::Once;
+use whitewater_scenario::plan::Release;
 use whitewater_sim::interleave::{Interleaver, RunTask, Session, SessionFailure};
 
 /// The maximum number of runs that one process hosts at a time. More runs would save no further
@@ -60,7 +61,7 @@ impl Interleaver for MaxConcurrentRuns {
 struct InterleavedSession {
     /// The connection to the process, held while runs are in progress. A non-interleaved run on this
     /// thread meanwhile starts a separate process.
-    process_link: Option<Box<ProcessConnection>>,
+    process_link: Option<Box<RunConnection>>,
     /// One coroutine for each run ID used so far. A coroutine executes one run after another.
     coroutines: Vec<Generator<'static, (), ()>>,
     event_batch: Rc<RefCell<SharedEventBatch>>,
@@ -82,7 +83,9 @@ impl Session for InterleavedSession {
         }
         let event_batch = Rc::clone(&self.event_batch);
         NEXT_TASK.set(Some(Box::new(move || {
-            let responses_matched = run_with_peer(Box::new(InterleavedPeer::new(run_id, &event_batch)), task);
+            let peers = Release::ALL
+                .map(|release| Box::new(InterleavedPeer::new(run_id, release, &event_batch)) as _);
+            let responses_matched = run_with_peers(peers, task);
             event_batch.borrow_mut().end_task(run_id, responses_matched);
         })));
         without_connection(|| self.coroutines[run_id].resume());
@@ -95,28 +98,39 @@ impl Session for InterleavedSession {
                 drop(event_batch);
                 return Err(self.abort_runs());
             }
-            if event_batch.waiting_run_ids.is_empty() {
+            if event_batch.queues.iter().all(|queue| queue.waiting_run_ids.is_empty()) {
                 self.process_link = self.process_link.take().and_then(replace_connection);
             }
             if let Some(run_id) = event_batch.finished_run_ids.pop_front() {
                 return Ok(run_id);
             }
-            self.responses.clear();
-            let process = self.process_link.take().map_or_else(take_connection, Ok);
-            let result = process.and_then(|link| {
-                event_batch.send(self.process_link.insert(link).peer(), &mut self.responses)
-            });
-            event_batch.process_error = result.err();
             drop(event_batch);
-            self.deliver_responses();
+            Release::ALL.into_iter().for_each(|release| self.exchange_batch(release));
         }
     }
 }
 
 impl InterleavedSession {
-    /// Resumes each waiting run with its response.
+    /// Sends the events that wait for a release, if any, and resumes their runs.
+    fn exchange_batch(&mut self, release: Release) {
+        let mut event_batch = self.event_batch.borrow_mut();
+        if event_batch.process_error.is_some()
+            || event_batch.queues[release as usize].waiting_run_ids.is_empty()
+        {
+            return;
+        }
+        let queue = &mut event_batch.queues[release as usize];
+        self.responses.clear();
+        let process = self.process_link.get_or_insert_with(take_connection).peer(release);
+        let result = process.and_then(|process| queue.send(process, &mut self.responses));
+        std::mem::swap(&mut queue.waiting_run_ids, &mut self.last_batch_run_ids);
+        event_batch.process_error = result.err();
+        drop(event_batch);
+        self.deliver_responses();
+    }
+
+    /// Resumes each run of the last batch with its response.
     fn deliver_responses(&mut self) {
-        std::mem::swap(&mut self.event_batch.borrow_mut().waiting_run_ids, &mut self.last_batch_run_ids);
         let mut unread = self.responses.as_str();
         without_connection(|| {
             for run_id in self.last_batch_run_ids.drain(..) {
@@ -132,7 +146,7 @@ impl InterleavedSession {
 
     fn abort_runs(&mut self) -> SessionFailure {
         self.finish_all_coroutines();
-        if self.process_link.take().is_some_and(|mut link| link.peer().has_timed_out()) {
+        if self.process_link.take().is_some_and(|link| link.has_timed_out()) {
             PRINT_TIMEOUT_NOTICE_ONCE.call_once(|| _ = writeln!(std::io::stderr(), "{BATCH_TIMEOUT_NOTICE}"));
             return SessionFailure::TimedOut;
         }
@@ -165,11 +179,8 @@ fn suspend_coroutine() {
 /// The events and responses that the runs' coroutines exchange with their session.
 #[derive(Default)]
 struct SharedEventBatch {
-    /// Serialized events waiting to be sent. `waiting_run_ids` lists the run that each belongs to.
-    serialized_events: Vec<u8>,
-    waiting_run_ids: Vec<usize>,
-    /// The byte offset in `serialized_events` of the last event's `more` value.
-    last_more_flag_offset: usize,
+    /// By release.
+    queues: [EventQueue; 2],
     /// The program's response to the event of the run whose coroutine is about to resume.
     response: String,
     /// The runs that have ended and that the session has not reported yet.
@@ -180,7 +191,17 @@ struct SharedEventBatch {
     first_failed_run_id: Option<usize>,
 }
 
-impl SharedEventBatch {
+/// The events for one process.
+#[derive(Default)]
+struct EventQueue {
+    /// Serialized events waiting to be sent. `waiting_run_ids` lists the run that each belongs to.
+    serialized_events: Vec<u8>,
+    waiting_run_ids: Vec<usize>,
+    /// The byte offset in `serialized_events` of the last event's `more` value.
+    last_more_flag_offset: usize,
+}
+
+impl EventQueue {
     /// Sends the waiting events, and reads a response to each.
     fn send(&mut self, process: &mut dyn Peer, responses: &mut String) -> Result<(), String> {
         self.serialized_events[self.last_more_flag_offset..][..NO_MORE_EVENTS_JSON.len()]
@@ -192,7 +213,9 @@ impl SharedEventBatch {
         self.serialized_events.clear();
         result
     }
+}
 
+impl SharedEventBatch {
     fn end_task(&mut self, run_id: usize, responses_matched: bool) {
         self.finished_run_ids.push_back(run_id);
         if !responses_matched {
@@ -207,6 +230,7 @@ impl SharedEventBatch {
 /// One interleaved run's connection to the shared process. Events are queued and sent in batches.
 struct InterleavedPeer {
     run_id: usize,
+    release: Release,
     /// The serialized JSON fields `"slot"` (the run's ID) and `"more"` (whether more events follow in
     /// the batch), which are inserted before an event's own fields.
     routing_fields_json: String,
@@ -214,17 +238,18 @@ struct InterleavedPeer {
 }
 
 impl InterleavedPeer {
-    fn new(run_id: usize, event_batch: &Rc<RefCell<SharedEventBatch>>) -> Self {
+    fn new(run_id: usize, release: Release, event_batch: &Rc<RefCell<SharedEventBatch>>) -> Self {
         Self {
             run_id,
+            release,
             routing_fields_json: format!("\"slot\":{run_id},\"more\":{MORE_EVENTS_JSON}"),
             event_batch: Rc::clone(event_batch),
         }
     }
 
     fn enqueue(&self, event: &[u8]) {
-        let SharedEventBatch { serialized_events, waiting_run_ids, last_more_flag_offset, .. } =
-            &mut *self.event_batch.borrow_mut();
+        let EventQueue { serialized_events, waiting_run_ids, last_more_flag_offset } =
+            &mut self.event_batch.borrow_mut().queues[self.release as usize];
         let (event_prefix, event_fields) =
             event.split_at(event[1..].iter().take_while(|byte| **byte != b'{').count() + 2);
         serialized_events.extend_from_slice(event_prefix);

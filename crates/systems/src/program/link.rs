@@ -1,6 +1,6 @@
 //! The connection to the program under test, which responds to each line with one line.
 //!
-//! Each thread has its own child process, which is started on first use and restarted if it exits.
+//! Each thread has its own child process for each release, which is started on first use and restarted if it exits.
 //! The CLI decides how processes are started and monitored.
 
 use crate::program::errors::{MAX_QUOTE_CHARS, fail_step, parse_response, sanitize_line};
@@ -11,6 +11,7 @@ use std::cell::{Cell, RefCell};
 use std::sync::OnceLock;
 use whitewater_check::membership::QuorumSizes;
 use whitewater_check::property::Property;
+use whitewater_scenario::plan::Release;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Limitation, Replica, UnsupportedChange};
 
@@ -61,7 +62,7 @@ pub trait Peer {
 /// A function that starts the program under test as a child process, or returns an error message.
 pub type Starter = Box<dyn Fn() -> Result<Box<dyn Peer>, String> + Send + Sync>;
 
-/// The program under test. There is at most one per `whitewater` process.
+/// The program under test, or its old release. There is at most one of each per `whitewater` process.
 pub(super) struct RegisteredProgram {
     /// The command line as the user typed it.
     pub(super) command_line: String,
@@ -74,6 +75,20 @@ pub(super) struct RegisteredProgram {
 }
 
 pub(super) static REGISTERED_PROGRAM: OnceLock<RegisteredProgram> = OnceLock::new();
+pub(super) static OLD_PROGRAM: OnceLock<RegisteredProgram> = OnceLock::new();
+
+pub(super) fn program_of(release: Release) -> Option<&'static RegisteredProgram> {
+    match release {
+        Release::Old => OLD_PROGRAM.get(),
+        Release::New => REGISTERED_PROGRAM.get(),
+    }
+}
+
+/// Returns true if the program has an old release to be upgraded from.
+#[must_use]
+pub fn has_old_release() -> bool {
+    OLD_PROGRAM.get().is_some()
+}
 
 /// Returns true if an external program has been registered as the system under test.
 #[must_use]
@@ -107,7 +122,7 @@ pub fn has_fast_steps() -> bool {
 }
 
 thread_local! {
-    static THREAD_CONNECTION: RefCell<Option<Box<ProcessConnection>>> = const { RefCell::new(None) };
+    static THREAD_CONNECTION: RefCell<Option<Box<RunConnection>>> = const { RefCell::new(None) };
     static DEBUGGER_PAUSE_REQUESTED: Cell<bool> = const { Cell::new(false) };
     static CLUSTER_SIZE: Cell<u8> = const { Cell::new(0) };
 }
@@ -122,112 +137,122 @@ pub fn pause_at_next_event() {
     DEBUGGER_PAUSE_REQUESTED.set(true);
 }
 
-/// A connection to a process that hosts nodes, and the state of its current run.
-pub(super) struct ProcessConnection {
-    peer: Box<dyn Peer>,
-    request_buffer: Vec<u8>,
-    response: String,
-    /// Number of events sent in this run. `None` until the run has been announced to the process.
-    event_count: Option<u32>,
+/// The processes that host the nodes of a thread's runs, and the state of the current run.
+#[derive(Default)]
+pub(super) struct RunConnection {
+    /// By release.
+    processes: [Option<Process>; 2],
+    /// Number of events sent in this run.
+    event_count: u32,
     store: RunStore,
     /// The number of nodes in this run.
     node_count: u8,
-    /// Whether [`ProcessConnection::responses_match_events`] is called after the run. If so, the check that responses match
+    /// Whether [`Process::responses_match_events`] is called after the run. If so, the check that responses match
     /// their events is skipped at the start of the run.
     checks_responses_after_run: bool,
 }
 
+/// A process of one release.
+pub(super) struct Process {
+    peer: Box<dyn Peer>,
+    request_buffer: Vec<u8>,
+    response: String,
+    /// Whether the current run has been announced to it.
+    is_in_run: bool,
+}
+
 /// Marks the start of a new run on this thread.
 pub(super) fn begin_run() {
-    THREAD_CONNECTION.with_borrow_mut(|link| link.iter_mut().for_each(|link| link.event_count = None));
+    THREAD_CONNECTION.with_borrow_mut(|link| {
+        if let Some(link) = link {
+            link.event_count = 0;
+            link.processes.iter_mut().flatten().for_each(|process| process.is_in_run = false);
+        }
+    });
 }
 
 /// Calls `read` with what the program has stored in this thread's current run.
 pub(super) fn with_run_store<T>(read: impl FnOnce(&RunStore) -> T) -> T {
-    THREAD_CONNECTION.with_borrow(|link| match link.as_ref().filter(|link| link.event_count.is_some()) {
+    THREAD_CONNECTION.with_borrow(|link| match link.as_ref().filter(|link| link.event_count > 0) {
         Some(link) => read(&link.store),
         None => read(&RunStore::default()),
     })
 }
 
-/// Sends an event to this thread's child process, records the process's log output, and passes
+/// Sends an event to this thread's child process of a release, records the process's log output, and passes
 /// the response to `on_response`.
 ///
 /// # Panics
 ///
 /// If the process exits or does not respond. The simulator reports this as a failure.
 pub(super) fn send_event<R: Replica, T>(
+    release: Release,
     event: &Line<'_>,
     effects: &mut Effects<'_, R>,
     on_response: impl FnOnce(&str, &mut RunStore, &mut Effects<'_, R>) -> T,
 ) -> T {
     // An interleaved run is suspended while it waits for the response, so take the link out of the
     // thread-local meanwhile. The link is restored only after a valid response; after a failure,
-    // the next run starts a new process.
-    let mut link = take_connection().unwrap_or_else(|error| fail_step(error));
-    let event_count = link.event_count.unwrap_or_else(|| {
-        link.store = RunStore::default();
-        link.announce_run().unwrap_or_else(|error| fail_step(error));
-        0
-    });
-    if event_count >= MAX_EVENTS_PER_RUN {
+    // the next run starts new processes.
+    let mut link = take_connection();
+    let RunConnection { processes, event_count, store, node_count, checks_responses_after_run } = &mut *link;
+    if *event_count == 0 {
+        *store = RunStore::default();
+    }
+    let process = start_if_missing(processes, release).unwrap_or_else(|error| fail_step(error));
+    if !process.is_in_run {
+        process.announce_run(!*checks_responses_after_run).unwrap_or_else(|error| fail_step(error));
+    }
+    if *event_count >= MAX_EVENTS_PER_RUN {
         fail_step(format!(
             "run still not finished after {MAX_EVENTS_PER_RUN} events; check for an endless message loop"
         ));
     }
-    link.event_count = Some(event_count + 1);
+    *event_count += 1;
     if let Line::Start(start_event) = event {
-        link.node_count = start_event.voters;
+        *node_count = start_event.voters;
     }
     if DEBUGGER_PAUSE_REQUESTED.take() {
-        link.pause_for_debugger().unwrap_or_else(|error| fail_step(error));
+        process.pause_for_debugger(release).unwrap_or_else(|error| fail_step(error));
     }
-    if let Some(extra_output) = link.peer.unasked() {
+    if let Some(extra_output) = process.peer.unasked() {
         fail_step(unexpected_output_error(&[&extra_output]));
     }
-    let send_result = link.round_trip(event);
+    let send_result = process.round_trip(event);
     if effects.is_logging() {
-        effects.log(link.peer.log());
+        effects.log(process.peer.log());
     }
     send_result.unwrap_or_else(|error| fail_step(error));
-    CLUSTER_SIZE.set(link.node_count);
-    let ProcessConnection { response, store, .. } = &mut *link;
-    let result = on_response(response, store, effects);
+    CLUSTER_SIZE.set(*node_count);
+    let result = on_response(&process.response, store, effects);
     THREAD_CONNECTION.set(Some(link));
     result
 }
 
-/// Asks where a node of the current run is blocked. After an error, the next run starts a new process.
-pub(super) fn request_stacks(node: u8) -> Result<Vec<String>, String> {
-    let mut link = THREAD_CONNECTION.take().ok_or("the program has ended")?;
-    link.round_trip(&Line::Stacks { node })?;
-    let Stacks { stacks } = parse_response(&link.response)?;
+/// Asks where a node of the current run is blocked. After an error, the next run starts new processes.
+pub(super) fn request_stacks(release: Release, node: u8) -> Result<Vec<String>, String> {
+    let mut link = take_connection();
+    let process = link.processes[release as usize].as_mut().ok_or("the program has ended")?;
+    process.round_trip(&Line::Stacks { node })?;
+    let Stacks { stacks } = parse_response(&process.response)?;
     THREAD_CONNECTION.set(Some(link));
     Ok(stacks)
 }
 
 /// Asks a process of its own for the Raft's max election timeout.
 pub(super) fn request_own_timeout(program: &RegisteredProgram) -> Result<OwnTimeout, String> {
-    let (mut link, _) = ProcessConnection::connect(&program.start_process)?;
-    link.round_trip(&Line::OwnTimeout {})?;
-    parse_response(&link.response)
+    let (mut process, _) = Process::connect(&program.start_process)?;
+    process.round_trip(&Line::OwnTimeout {})?;
+    parse_response(&process.response)
 }
 
-/// Takes this thread's connection to the program, or starts a new process if there is none.
-pub(super) fn take_connection() -> Result<Box<ProcessConnection>, String> {
-    let start_process = || {
-        Ok(Box::new(
-            ProcessConnection::connect(
-                &REGISTERED_PROGRAM.get().expect("a program was named").start_process,
-            )?
-            .0,
-        ))
-    };
-    THREAD_CONNECTION.take().map_or_else(start_process, Ok)
+/// Takes this thread's connection to the program, or a new one without processes.
+pub(super) fn take_connection() -> Box<RunConnection> {
+    THREAD_CONNECTION.take().unwrap_or_default()
 }
 
 /// Stores `link` as this thread's connection to the program, and returns the previous connection.
-pub(super) fn replace_connection(link: Box<ProcessConnection>) -> Option<Box<ProcessConnection>> {
+pub(super) fn replace_connection(link: Box<RunConnection>) -> Option<Box<RunConnection>> {
     THREAD_CONNECTION.replace(Some(link))
 }
 
@@ -239,28 +264,45 @@ pub(super) fn without_connection<T>(resume_runs: impl FnOnce() -> T) -> T {
     result
 }
 
-/// Executes `run` with `peer` as this thread's connection. Returns false if a response was invalid
-/// or belonged to another event.
-pub(super) fn run_with_peer(peer: Box<dyn Peer>, run: impl FnOnce()) -> bool {
-    THREAD_CONNECTION.set(Some(Box::new(ProcessConnection {
+/// Executes `run` with `peers`, one for each release, as this thread's connection. Returns false if a response was
+/// invalid or belonged to another event.
+pub(super) fn run_with_peers(peers: [Box<dyn Peer>; 2], run: impl FnOnce()) -> bool {
+    THREAD_CONNECTION.set(Some(Box::new(RunConnection {
+        processes: peers.map(|peer| Some(Process::new(peer))),
         checks_responses_after_run: true,
-        ..ProcessConnection::new(peer)
+        ..RunConnection::default()
     })));
     run();
-    THREAD_CONNECTION.take().is_some_and(|mut link| link.responses_match_events())
+    THREAD_CONNECTION.take().is_some_and(|mut link| {
+        let mut processes = link.processes.iter_mut().flatten();
+        processes.all(|process| process.request_buffer.is_empty() || process.responses_match_events())
+    })
 }
 
-impl ProcessConnection {
-    fn new(peer: Box<dyn Peer>) -> Self {
-        Self {
-            peer,
-            request_buffer: Vec::new(),
-            response: String::new(),
-            event_count: None,
-            store: RunStore::default(),
-            node_count: 0,
-            checks_responses_after_run: false,
+fn start_if_missing(processes: &mut [Option<Process>; 2], release: Release) -> Result<&mut Process, String> {
+    match &mut processes[release as usize] {
+        Some(process) => Ok(process),
+        missing @ None => {
+            let program = program_of(release).expect("a node runs only a release that is registered");
+            Ok(missing.insert(Process::connect(&program.start_process)?.0))
         }
+    }
+}
+
+impl RunConnection {
+    /// The process of a release, which is started if necessary.
+    pub(super) fn peer(&mut self, release: Release) -> Result<&mut dyn Peer, String> {
+        Ok(start_if_missing(&mut self.processes, release)?.peer.as_mut())
+    }
+
+    pub(super) fn has_timed_out(&self) -> bool {
+        self.processes.iter().flatten().any(|process| process.peer.has_timed_out())
+    }
+}
+
+impl Process {
+    fn new(peer: Box<dyn Peer>) -> Self {
+        Self { peer, request_buffer: Vec::new(), response: String::new(), is_in_run: false }
     }
 
     /// Starts the program and performs the `hello` handshake.
@@ -269,17 +311,13 @@ impl ProcessConnection {
     ///
     /// If the program cannot be started or its response is invalid. The message suggests a fix.
     pub(super) fn connect(start_process: &Starter) -> Result<(Self, Hello), String> {
-        let mut link = Self::new(start_process()?);
-        link.round_trip(&Line::Hello { protocol: PROTOCOL_VERSION })?;
-        let mut hello: Hello = parse_response(&link.response)?;
+        let mut process = Self::new(start_process()?);
+        process.round_trip(&Line::Hello { protocol: PROTOCOL_VERSION })?;
+        let mut hello: Hello = parse_response(&process.response)?;
         for text in [&mut hello.name, &mut hello.version].into_iter().chain(&mut hello.options) {
             *text = sanitize_line(text);
         }
-        Ok((link, hello))
-    }
-
-    pub(super) fn peer(&mut self) -> &mut dyn Peer {
-        self.peer.as_mut()
+        Ok((process, hello))
     }
 
     /// Returns true if each response still belongs to the event just sent. The check sends `hello`,
@@ -290,8 +328,8 @@ impl ProcessConnection {
     }
 
     /// Opens the program's own debugger if it has one, and otherwise waits for one to attach.
-    fn pause_for_debugger(&mut self) -> Result<(), String> {
-        if REGISTERED_PROGRAM.get().is_some_and(|program| program.hello.debugger) {
+    fn pause_for_debugger(&mut self, release: Release) -> Result<(), String> {
+        if program_of(release).is_some_and(|program| program.hello.debugger) {
             return self.round_trip(&Line::Pause {});
         }
         self.peer.wait_for_debugger();
@@ -307,10 +345,11 @@ impl ProcessConnection {
         self.peer.ask(&self.request_buffer, &mut self.response)
     }
 
-    /// Announces a new run to the process, and checks that the process has printed no extra lines.
-    fn announce_run(&mut self) -> Result<(), String> {
+    /// Announces a new run to the process. With `checks_responses`, checks that it has printed no extra lines.
+    fn announce_run(&mut self, checks_responses: bool) -> Result<(), String> {
         self.round_trip(&Line::Run {})?;
-        if self.checks_responses_after_run {
+        self.is_in_run = true;
+        if !checks_responses {
             return Ok(());
         }
         let run_response = self.response.clone();

@@ -24,18 +24,18 @@ use crate::program::convert::{encode_entry, encode_node};
 use crate::program::errors::unknown_option_error;
 use crate::program::interleave::MaxConcurrentRuns;
 use crate::program::link::{
-    ProcessConnection, REGISTERED_PROGRAM, RegisteredProgram, begin_run, with_run_store,
+    OLD_PROGRAM, Process, REGISTERED_PROGRAM, RegisteredProgram, begin_run, program_of, with_run_store,
 };
 use crate::program::protocol::{Hello, Line, OwnTimer, Sizes, Start};
 use crate::program::server::ProgramNode;
 use crate::program::stored::{EntryPlace, RunStore};
-use crate::program::time_scale::TimeScale;
+use crate::program::time_scale::{TimeScale, in_old_release};
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::property::Property;
 use whitewater_check::types::Index;
-use whitewater_scenario::plan::{EXTERNAL_SYSTEM, MEMBERS_OPTION, SystemConfig};
+use whitewater_scenario::plan::{EXTERNAL_SYSTEM, FIXED_OPTIONS, MEMBERS_OPTION, Release, SystemConfig};
 use whitewater_sim::contract_types::Snapshot;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::interleave::Interleaver;
@@ -45,8 +45,8 @@ use whitewater_sim::replica::{
 use whitewater_sim::run::Simulation;
 
 pub use crate::program::link::{
-    Peer, Starter, declared_options, drawn_options, has_fast_steps, is_registered, kit_limits,
-    pause_at_next_event,
+    Peer, Starter, declared_options, drawn_options, has_fast_steps, has_old_release, is_registered,
+    kit_limits, pause_at_next_event,
 };
 pub use crate::program::protocol::schema;
 pub use crate::program::time_scale::{own_max_election_timeout, scales_clock};
@@ -69,23 +69,10 @@ pub const PYTHON: &[(&str, &str)] = whitewater_clients::PYTHON;
 ///
 /// If the program cannot be started or its `hello` response is invalid.
 pub fn register(command_line: &str, start_process: Starter) -> Result<SystemEntry, String> {
-    let (_, mut hello) = ProcessConnection::connect(&start_process)?;
-    hello.untested = hello.untested.iter().map(|omission| errors::sanitize_line(omission)).collect();
-    let (waived_properties, quorum_sizes) =
-        (declarations::waived_properties(&hello)?, declarations::declared_quorum_sizes(&hello)?);
-    let unsupported_changes = declarations::unsupported_changes(&hello)?;
-    let limitations = declarations::limitations(&hello)?;
-    declarations::validate_time_scale(&hello)?;
-    let version: &str = format!("{} {}", hello.name, hello.version).trim_end().to_owned().leak();
-    let program = REGISTERED_PROGRAM.get_or_init(|| RegisteredProgram {
-        command_line: command_line.to_owned(),
-        start_process,
-        hello,
-        waived_properties,
-        quorum_sizes,
-        unsupported_changes,
-        limitations,
-    });
+    let program = connect(command_line, start_process)?;
+    let version: &str =
+        format!("{} {}", program.hello.name, program.hello.version).trim_end().to_owned().leak();
+    let program = REGISTERED_PROGRAM.get_or_init(|| program);
     if program.command_line != command_line {
         return Err(format!(
             "already testing `{}`; only one program can be tested at a time",
@@ -103,11 +90,48 @@ pub fn register(command_line: &str, start_process: Starter) -> Result<SystemEntr
     })
 }
 
+/// Starts the previous release of the registered program, so that scenarios can upgrade from it.
+///
+/// # Errors
+///
+/// If it cannot be started, its `hello` response is invalid, or the two releases cannot be tested together.
+///
+/// # Panics
+///
+/// If no program is registered.
+pub fn register_old(command_line: &str, start_process: Starter) -> Result<(), String> {
+    let old = connect(command_line, start_process)?;
+    declarations::validate_pair(
+        &old,
+        REGISTERED_PROGRAM.get().expect("the new release is registered first"),
+    )?;
+    OLD_PROGRAM.get_or_init(|| old);
+    Ok(())
+}
+
+/// Starts a program, and checks what it declares.
+fn connect(command_line: &str, start_process: Starter) -> Result<RegisteredProgram, String> {
+    let (_, mut hello) = Process::connect(&start_process)?;
+    hello.untested = hello.untested.iter().map(|omission| errors::sanitize_line(omission)).collect();
+    declarations::validate_time_scale(&hello)?;
+    Ok(RegisteredProgram {
+        command_line: command_line.to_owned(),
+        start_process,
+        waived_properties: declarations::waived_properties(&hello)?,
+        quorum_sizes: declarations::declared_quorum_sizes(&hello)?,
+        unsupported_changes: declarations::unsupported_changes(&hello)?,
+        limitations: declarations::limitations(&hello)?,
+        hello,
+    })
+}
+
 /// The external program as a system, configured with a scenario's options.
 #[derive(Clone, Debug)]
 struct ExternalProgram {
     options: BTreeMap<String, u64>,
     abilities: Vec<Ability>,
+    /// `None` unless the run has two releases.
+    release: Option<Release>,
     hello: &'static Hello,
 }
 
@@ -122,12 +146,16 @@ impl ExternalProgram {
         if let Some(unknown_name) = config.options.keys().find(|name| !hello.options.contains(name)) {
             return Err(Unsupported(unknown_option_error(command_line, unknown_name, &hello.options)));
         }
-        let has_dynamic_membership = config.options.get(MEMBERS_OPTION).is_some_and(|members| *members > 0);
+        Ok(Self::new(config.options.clone(), hello, None))
+    }
+
+    fn new(options: BTreeMap<String, u64>, hello: &'static Hello, release: Option<Release>) -> Self {
+        let has_dynamic_membership = options.get(MEMBERS_OPTION).is_some_and(|members| *members > 0);
         // Only a lease obliges a restarted node to refuse votes, so a program must be able to turn that off.
         let lease_option = "lease_reads";
         let has_leases = hello.leases
             && (!hello.options.iter().any(|name| name == lease_option)
-                || config.options.get(lease_option).is_some_and(|value| *value > 0));
+                || options.get(lease_option).is_some_and(|value| *value > 0));
         let abilities = [
             (hello.transfer, Ability::Transfer),
             (has_leases, Ability::Leases),
@@ -141,7 +169,7 @@ impl ExternalProgram {
         ];
         let abilities =
             abilities.into_iter().filter(|(is_enabled, _)| *is_enabled).map(|(_, ability)| ability).collect();
-        Ok(Self { options: config.options.clone(), abilities, hello })
+        Self { options, abilities, release, hello }
     }
 
     fn start_event<'a>(
@@ -153,6 +181,9 @@ impl ExternalProgram {
     ) -> Start<'a> {
         let node = start_state.node;
         let time_scale = TimeScale::of(self.hello, effects.is_real_time());
+        let is_old_and_scaled = self.release == Some(Release::Old) && !effects.is_real_time();
+        let to_timeout =
+            |time| time_scale.to_program(if is_old_and_scaled { in_old_release(time) } else { time });
         let index_offset = Index::from(self.hello.index_offset);
         let Snapshot { last_index, last_term, state } = start_state.snapshot;
         // The program refers to a snapshot by the name it chose in `capture`, which is stored with the snapshot.
@@ -169,10 +200,10 @@ impl ExternalProgram {
             node: encode_node(node),
             now: time_scale.to_program(effects.clock()),
             voters: start_state.voters,
-            heartbeat: time_scale.to_program(start_state.heartbeat),
-            election_timeout: <[_; 2]>::from(start_state.election_timeout)
-                .map(|time| time_scale.to_program(time)),
+            heartbeat: to_timeout(start_state.heartbeat),
+            election_timeout: <[_; 2]>::from(start_state.election_timeout).map(to_timeout),
             real_time: self.hello.fits_clock && effects.is_real_time(),
+            portable: self.hello.portable && self.release.is_some(),
             luck: start_state.luck >> SEED_DROPPED_BITS,
             options: &self.options,
             term: start_state.hard_state.term,
@@ -215,6 +246,22 @@ impl System for ExternalProgram {
         Self::with_config(config)
     }
 
+    fn in_release(mut self, release: Release) -> Result<Self, Unsupported> {
+        let program = program_of(release).ok_or_else(|| {
+            Unsupported("it tests an upgrade; set `old_program`, or pass --old-program".to_owned())
+        })?;
+        // The options were checked against the new release, and the old one may lack some.
+        let mut lacking = self.options.extract_if(.., |name, _| !program.hello.options.contains(name));
+        if let Some((name, _)) =
+            lacking.find(|(name, value)| *value > 0 && FIXED_OPTIONS.contains(&name.as_str()))
+        {
+            return Err(Unsupported(format!(
+                "the old release has no option `{name}`, which all nodes must share"
+            )));
+        }
+        Ok(Self::new(self.options, &program.hello, Some(release)))
+    }
+
     fn waives() -> &'static [Property] {
         REGISTERED_PROGRAM.get().map_or(&[], |program| &program.waived_properties)
     }
@@ -246,7 +293,13 @@ impl System for ExternalProgram {
             }
         });
         let time_scale = TimeScale::of(self.hello, effects.is_real_time());
-        let mut server = ProgramNode::new(&start_state, members, self.hello, time_scale);
+        let mut server = ProgramNode::new(
+            &start_state,
+            members,
+            self.release.unwrap_or(Release::New),
+            self.hello,
+            time_scale,
+        );
         let extra_durable_state = String::from_utf8_lossy(effects.kept()).into_owned();
         let start_event =
             with_run_store(|store| self.start_event(&start_state, &extra_durable_state, store, effects));
@@ -259,7 +312,7 @@ impl System for ExternalProgram {
     }
 
     fn unsupported_changes(&self) -> &[UnsupportedChange] {
-        REGISTERED_PROGRAM.get().map_or(&[], |program| &program.unsupported_changes)
+        program_of(self.release.unwrap_or(Release::New)).map_or(&[], |program| &program.unsupported_changes)
     }
 
     fn quorum_sizes(&self) -> QuorumSizes {
@@ -276,7 +329,9 @@ impl System for ExternalProgram {
 
     fn interleaver() -> Option<&'static dyn Interleaver> {
         static MAX_CONCURRENT_RUNS: OnceLock<MaxConcurrentRuns> = OnceLock::new();
-        let max_runs = Some(REGISTERED_PROGRAM.get()?.hello.slots).filter(|count| *count > 1)?;
+        // A run has the same slot in both releases.
+        let slots = Release::ALL.into_iter().filter_map(program_of).map(|program| program.hello.slots);
+        let max_runs = slots.min().filter(|count| *count > 1)?;
         Some(MAX_CONCURRENT_RUNS.get_or_init(|| MaxConcurrentRuns(max_runs)))
     }
 }

@@ -139,6 +139,10 @@ pub(super) struct Start<'a> {
     /// Whether the node's clock must not be scaled. Sent only if true, and if `hello` declares `fits_clock`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) real_time: bool,
+    /// Whether the run has two releases, so that messages and payloads cannot be handles. Sent only if true, and if
+    /// `hello` declares `portable`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) portable: bool,
     /// The node's random seed. Unchanged by restarts.
     pub(super) luck: u64,
     pub(super) options: &'a BTreeMap<String, u64>,
@@ -283,6 +287,9 @@ pub(super) struct Hello {
     /// Whether a `message` may be a handle that has a meaning only within its run.
     #[serde(default)]
     pub(super) message_references: bool,
+    /// Whether the program does without such handles if `start` has `portable`.
+    #[serde(default)]
+    pub(super) portable: bool,
     /// Whether each `change_members` event names the next single change.
     #[serde(default)]
     pub(super) change_steps: bool,
@@ -581,6 +588,7 @@ mod tests {
             heartbeat: 50_000_000,
             election_timeout: [150_000_000, 300_000_000],
             real_time: false,
+            portable: false,
             luck: 7,
             options: &BTreeMap::new(),
             term: 0,

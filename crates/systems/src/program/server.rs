@@ -15,11 +15,12 @@ use crate::program::protocol::{
     self, Answer, CommandName, Effect, Hello, KnownTimer, Line, Outcome, RawJson, Record, Sent, State, Tail,
     Timer as SimTimer,
 };
-use crate::program::stored::{EntryPlace, RunStore};
+use crate::program::stored::{Capture, EntryPlace, RunStore};
 use crate::program::time_scale::TimeScale;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress, Role};
 use whitewater_check::types::{Entry, Index, Nanos, NodeId, Term};
+use whitewater_scenario::plan::Release;
 use whitewater_sim::contract_types::{HardState, NotLeader, Snapshot, Timer, Transferred};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::explore::fingerprint;
@@ -47,6 +48,9 @@ pub(super) struct ProgramNode {
     /// The last term that the program has written to disk during the current step.
     written_term: Option<Term>,
     node_count: u8,
+    /// The index up to which the effects so far have applied or restored the state machine.
+    applied_index: Index,
+    release: Release,
     hello: &'static Hello,
     index_offset: IndexOffset,
     time_scale: TimeScale,
@@ -109,8 +113,8 @@ impl Replica for ProgramNode {
             return Vec::new();
         }
         // The verdict is final, and observing must not change it.
-        let lines =
-            request_stacks(encode_node(self.node)).unwrap_or_else(|error| vec![format!("unknown ({error})")]);
+        let lines = request_stacks(self.release, encode_node(self.node))
+            .unwrap_or_else(|error| vec![format!("unknown ({error})")]);
         lines.iter().map(|line| sanitize_line(line)).collect()
     }
 
@@ -131,6 +135,10 @@ impl Replica for ProgramNode {
     }
 
     fn transfer(&mut self, to: NodeId, effects: &mut Effects<'_, Self>) {
+        // Only the other release may have the feature.
+        if !self.hello.transfer {
+            return effects.transferred(to, Transferred::Refused);
+        }
         let to = encode_node(to);
         self.exchange_with_program(
             &Line::Transfer { node: encode_node(self.node), now: self.now(effects), to },
@@ -139,6 +147,10 @@ impl Replica for ProgramNode {
     }
 
     fn take_snapshot(&mut self, effects: &mut Effects<'_, Self>) {
+        // Only the other release may have the feature.
+        if !self.hello.snapshots {
+            return;
+        }
         self.exchange_with_program(
             &Line::TakeSnapshot { node: encode_node(self.node), now: self.now(effects) },
             effects,
@@ -160,6 +172,7 @@ impl ProgramNode {
     pub(super) fn new(
         start_state: &StartState<'_>,
         members: Option<Membership>,
+        release: Release,
         hello: &'static Hello,
         time_scale: TimeScale,
     ) -> Self {
@@ -182,6 +195,8 @@ impl ProgramNode {
             has_strict_lease: false,
             written_term: None,
             node_count: start_state.voters,
+            applied_index: 0,
+            release,
             hello,
             index_offset: IndexOffset(hello.index_offset.into()),
             time_scale,
@@ -199,7 +214,7 @@ impl ProgramNode {
         protocol_event: &Line<'_>,
         effects: &mut Effects<'_, Self>,
     ) {
-        let panic_message = send_event(protocol_event, effects, |text, store, effects| {
+        let panic_message = send_event(self.release, protocol_event, effects, |text, store, effects| {
             // A response is large, so the usual case does not pass it through a `Result`.
             let mut response =
                 parse_answer(text).unwrap_or_else(|| parse_unusual_answer(text, protocol_event));
@@ -251,9 +266,10 @@ impl ProgramNode {
             in_memory_suffix,
         };
         let last_applied = state.map_or(self.observation.last_applied, |state| state.last_applied);
-        no_op_tracker
-            .no_ops_before_effect(next_effect, last_applied, &log)
-            .for_each(|index| effects.apply(index, None));
+        for index in no_op_tracker.no_ops_before_effect(next_effect, last_applied, &log) {
+            effects.apply(index, None);
+            self.applied_index = index;
+        }
     }
 
     fn execute_effect(&mut self, effect: Effect<'_>, store: &mut RunStore, effects: &mut Effects<'_, Self>) {
@@ -281,6 +297,9 @@ impl ProgramNode {
             Effect::Apply(batch) => {
                 let commands = batch.commands.iter().map(|text| text.as_deref().map(decode_command));
                 effects.apply_all(batch.from, commands);
+                if let Some(last_offset) = batch.commands.len().checked_sub(1) {
+                    self.applied_index = batch.from.saturating_add(last_offset as Index);
+                }
             }
             Effect::Reply(reply) => effects.reply(decode_command(&reply.command), reply.index),
             Effect::Refuse(refusal) => {
@@ -290,7 +309,10 @@ impl ProgramNode {
             Effect::Answer(command_text) => effects.answer(decode_command(&command_text)),
             Effect::Capture(name) => self.capture(&name, None, store, effects),
             Effect::CaptureInBackground((name, timer)) => self.capture(&name, Some(timer), store, effects),
-            Effect::Restore(snapshot) => effects.restore(decode_snapshot(&snapshot, &store.captured_states)),
+            Effect::Restore(snapshot) => {
+                effects.restore(decode_snapshot(&snapshot, store));
+                self.applied_index = snapshot.last_index;
+            }
             Effect::Keep(text) => effects.keep(text.as_bytes()),
             Effect::SetValue((name, value)) => effects.set_value(&name, value.as_deref().map(str::as_bytes)),
             Effect::Retain(entries) => {
@@ -322,7 +344,7 @@ impl ProgramNode {
             (None, None) => (effects.capture(), 0),
         };
         effects.attach(state, name.as_bytes());
-        if store.captured_states.insert(name.to_owned(), state).is_some() {
+        if !store.record_capture(name, self.release, Capture { state, applied_index: self.applied_index }) {
             fail_step(format!("duplicate `capture` name `{name}`; names must be unique within a run"));
         }
         if let Some(timer) = timer {
@@ -342,8 +364,7 @@ impl ProgramNode {
             (message_buffer.info, message_buffer.log_position) =
                 (info, sent_message.log_position.map(Into::into));
             sent_message.message.0.clone_into(&mut message_buffer.payload);
-            message_buffer.may_contain_reference =
-                self.hello.message_references || !store.captured_states.is_empty();
+            message_buffer.may_contain_reference = self.hello.message_references || store.has_captures();
         });
     }
 
@@ -363,7 +384,7 @@ impl ProgramNode {
         }
         let suffix = record.from.map(|from| (from, entries.as_slice()));
         record.snapshot.iter().for_each(|snapshot| store.record_snapshot(self.node, snapshot));
-        let snapshot = record.snapshot.map(|snapshot| decode_snapshot(&snapshot, &store.captured_states));
+        let snapshot = record.snapshot.map(|snapshot| decode_snapshot(&snapshot, store));
         // Update the log copy first, so that a gap in the log is reported as a protocol error.
         if let Some(snapshot) = snapshot {
             self.compact_log(snapshot);

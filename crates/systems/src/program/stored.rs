@@ -4,6 +4,7 @@ use crate::program::protocol::{Entry, Members, Snapshot};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use whitewater_check::types::{Index, NodeId, Term};
+use whitewater_scenario::plan::Release;
 use whitewater_sim::contract_types::StateName;
 
 /// Where on a node's disk an entry is. Retained entries keep the program's own numbering.
@@ -19,16 +20,43 @@ struct SnapshotDetails {
     members: Option<Box<Members>>,
 }
 
+/// A copy of a state machine.
+#[derive(Clone, Copy)]
+pub(super) struct Capture {
+    pub(super) state: StateName,
+    pub(super) applied_index: Index,
+}
+
 /// The simulated disk decides which entries and snapshots survive a crash. Their payloads are looked up here.
 #[derive(Default)]
 pub(super) struct RunStore {
-    /// The copies of state machines, by the name that the program gave to `capture`.
-    pub(super) captured_states: BTreeMap<String, StateName>,
+    /// The copies of state machines, by the name that the program gave to `capture`, and then by its release.
+    captured_states: BTreeMap<String, [Option<Capture>; 2]>,
     entry_payloads: BTreeMap<(NodeId, EntryPlace, Term), String>,
     snapshot_details: BTreeMap<(NodeId, Index, String), SnapshotDetails>,
 }
 
 impl RunStore {
+    /// Returns false if that release has used the name before.
+    pub(super) fn record_capture(&mut self, name: &str, release: Release, capture: Capture) -> bool {
+        self.captured_states.entry(name.to_owned()).or_default()[release as usize].replace(capture).is_none()
+    }
+
+    pub(super) fn has_captures(&self) -> bool {
+        !self.captured_states.is_empty()
+    }
+
+    /// The state that a snapshot names. Two releases choose their names independently, and a name is passed on in
+    /// messages that only they can read, so the index tells which of them is meant. It is the nearest state that includes
+    /// the index, since a snapshot may end before trailing no-ops.
+    pub(super) fn captured_state(&self, snapshot: &Snapshot<'_>) -> Option<StateName> {
+        let captures = self.captured_states.get(snapshot.state.as_ref())?.iter().flatten();
+        let distance = |capture: &&Capture| {
+            (capture.applied_index < snapshot.last_index, capture.applied_index.abs_diff(snapshot.last_index))
+        };
+        captures.min_by_key(distance).map(|capture| capture.state)
+    }
+
     #[inline]
     pub(super) fn record_entry(&mut self, node: NodeId, place: EntryPlace, entry: &Entry<'_>) {
         match &entry.payload {

@@ -1,10 +1,10 @@
 //! The clock of a program that scales it: by the `time_scale` that it declares, or by itself with `fits_clock`.
 
-use crate::program::link::{REGISTERED_PROGRAM, request_own_timeout};
+use crate::program::link::{REGISTERED_PROGRAM, program_of, request_own_timeout};
 use crate::program::protocol::Hello;
 use std::sync::OnceLock;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::plan::Timing;
+use whitewater_scenario::plan::{Release, Timing};
 
 pub(super) const MAX_TIME_SCALE: u64 = 1_000_000;
 
@@ -13,6 +13,9 @@ const MAX_PROGRAM_TIME: Nanos = i64::MAX as Nanos;
 
 /// The max election timeouts that a scenario can have, up to a day.
 const OWN_TIMEOUT_RANGE_MS: (u64, u64) = (2, 24 * 3_600_000);
+
+/// With timeouts further from the scenario's, the old release would elect no leader before it is upgraded, or keep none.
+const MAX_TIMEOUT_RATIO: u64 = 4;
 
 /// Returns true if there is a program, and it scales its clock unless a scenario is in real time.
 #[must_use]
@@ -25,10 +28,25 @@ pub fn scales_clock() -> bool {
 /// What a scenario's default max election timeout is on the program's scaled clock.
 #[must_use]
 pub fn own_max_election_timeout() -> Nanos {
-    static TIMEOUT: OnceLock<Nanos> = OnceLock::new();
+    own_timeout_of(Release::New)
+}
+
+/// A time of the scenario as the old release of a kit must be told it. A kit fits its clock to the election timeout in
+/// `start`, which would hide that the releases have different timeouts. With this, both clocks run at the same rate.
+pub(super) fn in_old_release(time: Nanos) -> Nanos {
+    if !Release::ALL.into_iter().filter_map(program_of).all(|program| program.hello.fits_clock) {
+        return time;
+    }
+    let [old, new] = Release::ALL.map(|release| u128::from(own_timeout_of(release)));
+    let stretched = Nanos::try_from(u128::from(time) * old / new).unwrap_or(Nanos::MAX);
+    stretched.clamp(time / MAX_TIMEOUT_RATIO, time.saturating_mul(MAX_TIMEOUT_RATIO))
+}
+
+fn own_timeout_of(release: Release) -> Nanos {
+    static TIMEOUTS: [OnceLock<Nanos>; 2] = [const { OnceLock::new() }; 2];
     let default = Timing::DEFAULT.election_timeout_max;
-    let Some(program) = REGISTERED_PROGRAM.get() else { return default };
-    *TIMEOUT.get_or_init(|| {
+    let Some(program) = program_of(release) else { return default };
+    *TIMEOUTS[release as usize].get_or_init(|| {
         // A kit runs the Raft to find out. If that crashes or hangs, so will the first run, which can explain it.
         let answer = program.hello.fits_clock.then(|| request_own_timeout(program).ok()).flatten();
         let scaled_default = TimeScale::of(&program.hello, false).to_program(default);

@@ -19,7 +19,10 @@ const EXCLUDED: [(&[&str], &str); 7] = [
         "they would hide findings",
     ),
     (&["Scenario.compose_faults"], "it lets the faults of old capsules end early"),
-    (&["Scenario.real_time"], "it affects only an external program"),
+    (
+        &["Scenario.real_time", "Scenario.old_nodes", "Act.upgrade", "Upgrade."],
+        "they need an external program",
+    ),
     (&["Property."], "a correct Raft violates no property, so two names stand for all"),
     (&["System.bug", "option.honest_"], "the oracles need a correct Raft"),
     (&["Unit."], "any unit gives a histogram, and only seconds suit the generated buckets"),

@@ -234,6 +234,7 @@ fn script_plan(script: NodeScript, actions: &[(u64, Action, Option<u64>)]) -> Pl
         capacity: None,
         compose_faults: true,
         allow_stale_reads: false,
+        releases: Default::default(),
         outage_threshold: DEFAULT_OUTAGE_THRESHOLD,
         clock: ClockPlan::default(),
         stored: Vec::new(),

@@ -20,7 +20,7 @@ const COMMON_ACTIONS: [(&str, &str); 8] = [
 ];
 
 const OTHER_ACTIONS: [(&str, &str); 8] = [
-    ("Processes", "kill, restart, resume"),
+    ("Processes", "kill, restart, resume, upgrade"),
     ("Network", "flap, bridge, ring, cut_quorum, clog, swizzle, throttle"),
     ("Messages", "drop, delay, duplicate, hold, release, deliver, deliver_copy, straggle"),
     ("Disks", "slow_disk, fail_disk, fill_disk, damage, wipe, backup, restore"),

@@ -33,6 +33,9 @@ const PROFILE_BUDGET_FACTORS: [(&str, u64); 3] = [("default", 1), ("ci", 10), ("
 /// divided by this value.
 const PROJECT_BUDGET_DIVISOR: u64 = 4;
 
+/// The same for the scenarios that upgrade from an old release.
+pub(super) const UPGRADE_BUDGET_DIVISOR: u64 = 5;
+
 /// The estimated number of steps per node and simulated second in a user-written scenario.
 const STEPS_PER_NODE_SECOND: u64 = 200;
 

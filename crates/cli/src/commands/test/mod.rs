@@ -15,7 +15,7 @@ use crate::campaign::part::Part;
 use crate::campaign::retry::regressions::{RegressionTarget, save_regressions};
 use crate::campaign::scope::{Scope, names_raft, reject_cluster_options};
 use crate::commands::test::baseline::{BaselineUse, measure_pace};
-use crate::commands::test::budget::TestBudget;
+use crate::commands::test::budget::{TestBudget, UPGRADE_BUDGET_DIVISOR};
 use crate::commands::test::known_failures::record_known_failures;
 use crate::component::start_components;
 use crate::error::CliError;
@@ -30,7 +30,9 @@ use crate::input::systems::select_system;
 use crate::input::variants::with_variants;
 use crate::output::eprint;
 use crate::project::Project;
-use crate::suite::{self, BASELINE_SCENARIOS, FeatureProbe, SUITE_SCENARIOS, SuiteScenario};
+use crate::suite::{
+    self, BASELINE_SCENARIOS, FeatureProbe, SUITE_SCENARIOS, SuiteScenario, UPGRADE_SCENARIOS,
+};
 use std::sync::atomic::AtomicBool;
 use whitewater_campaign::shard::Shard;
 use whitewater_components::ComponentScenario;
@@ -167,14 +169,7 @@ fn plan_suite(
     }
     global_args.project.iter().for_each(|project| record_excluded_faults(&mut suite, project));
     let baseline_runs = baseline.runs();
-    assign_seeds(
-        rows,
-        budget,
-        size.total_budget_shares,
-        baseline_runs,
-        test_args.only.is_empty(),
-        &mut suite,
-    );
+    assign_seeds(rows, budget, size, baseline_runs, test_args.only.is_empty(), &mut suite);
     match test_args.regressions {
         true => rows.clear(),
         false => filter_scenarios(rows, size.unloaded_count, test_args, budget, &mut suite),
@@ -194,7 +189,18 @@ fn plan_suite(
 #[derive(Default)]
 struct SuiteSize {
     total_budget_shares: u64,
+    /// The scenarios with two releases have a budget of their own, so that they take no runs from the others.
+    upgrade_budget_shares: u64,
     unloaded_count: usize,
+}
+
+/// The scenarios with two releases that the product supports. There are none without an old release.
+fn upgrade_scenarios(system: &SystemEntry, global_args: &GlobalArgs) -> Vec<&'static SuiteScenario> {
+    let support = global_args.project.as_ref().map(|project| project.upgrade_support).unwrap_or_default();
+    let mut probe = FeatureProbe::for_upgrades(system);
+    let is_supported =
+        |entry: &&SuiteScenario| entry.fits(support) && entry.missing_feature(&mut probe).is_none();
+    UPGRADE_SCENARIOS.iter().filter(is_supported).collect()
 }
 
 /// Loads the project's scenarios, and those of the suite that the system supports.
@@ -211,10 +217,12 @@ fn load_cluster_scenarios(
     // Only a baseline says how much time these scenarios must give the system.
     let baseline_entries: Vec<&SuiteScenario> =
         BASELINE_SCENARIOS.iter().filter(|_| baseline.pace().is_some()).filter(is_supported).collect();
+    let upgrade_entries = upgrade_scenarios(select_system(&test_args.changes, systems)?, global_args);
+    let [total_budget_shares, upgrade_budget_shares] = [&suite_entries, &upgrade_entries]
+        .map(|entries| entries.iter().map(|suite_entry| suite_entry.budget_share(probe.system_name)).sum());
+    suite_entries.extend(upgrade_entries);
     // A campaign takes one seed of each scenario in turn, so a bug that a short run finds is reported first.
     suite_entries.sort_by_key(|suite_entry| suite_entry.estimated_steps(probe.system_name));
-    let total_budget_shares =
-        suite_entries.iter().map(|suite_entry| suite_entry.budget_share(probe.system_name)).sum();
     suite_entries.extend(baseline_entries);
     let supported_scenario_count = suite_entries.len();
     // With `--set`, load only the selected scenarios, because the override may be invalid for the
@@ -250,13 +258,27 @@ fn load_cluster_scenarios(
     }
     Ok((
         scenarios,
-        SuiteSize { total_budget_shares, unloaded_count: supported_scenario_count - suite_entries.len() },
+        SuiteSize {
+            total_budget_shares,
+            upgrade_budget_shares,
+            unloaded_count: supported_scenario_count - suite_entries.len(),
+        },
     ))
 }
 
-/// Notes in the suite's report which faults were not tested because the project file's `[assume]`
-/// table rules them out.
+/// Notes in the suite's report which faults were not tested because the project file rules them out.
 fn record_excluded_faults(suite: &mut Suite, project: &Project) {
+    let support = project.upgrade_support;
+    for (key, is_supported) in
+        [("rolling_upgrades", support.rolling_upgrades), ("rollbacks", support.rollbacks)]
+    {
+        if !is_supported && whitewater_systems::program::has_old_release() {
+            suite.add_coverage_gap(
+                key.replace('_', " "),
+                format!("remove `{key}` if your product supports them"),
+            );
+        }
+    }
     if project.assumes_ordered_links {
         suite
             .add_coverage_gap("reordering on a link", "remove `ordered_links` if your transport can reorder");
@@ -287,7 +309,7 @@ fn system_under_test<'a>(
 fn assign_seeds(
     rows: &mut Vec<PreparedScenario<'_>>,
     budget: &TestBudget,
-    total_budget_shares: u64,
+    size: &SuiteSize,
     baseline_runs: u64,
     may_drop_optional: bool,
     suite: &mut Suite,
@@ -308,6 +330,11 @@ fn assign_seeds(
                     budget.seed_range(&scenario_info.scenario, baseline_runs)
                 }
                 (Seeds::Free(_), Some(suite_entry)) => {
+                    let total_budget_shares = if suite_entry.has_two_releases() {
+                        UPGRADE_BUDGET_DIVISOR * size.upgrade_budget_shares
+                    } else {
+                        size.total_budget_shares
+                    };
                     match budget.runs_within_budget_share(
                         suite_entry.estimated_steps(budget.system),
                         suite_entry.budget_share(budget.system),
@@ -345,7 +372,7 @@ fn check_name_filters(test_args: &TestArgs, scenarios: &[LoadedScenario]) -> Res
         scenarios
             .iter()
             .flat_map(|scenario| [scenario.name.clone(), file_name(&scenario.file)])
-            .chain(SUITE_SCENARIOS.iter().chain(BASELINE_SCENARIOS).map(SuiteScenario::qualified_name))
+            .chain(suite::all_scenarios().map(SuiteScenario::qualified_name))
             .chain(ComponentScenario::all().map(|scenario| scenario.name().to_owned()))
     };
     match test_args.only.iter().find(|word| names().all(|name| !name.contains(*word))) {
@@ -379,7 +406,7 @@ fn check_skipped_names(project: &Project, scenarios: &[LoadedScenario]) -> Resul
         scenarios
             .iter()
             .map(|scenario| scenario.name.as_str())
-            .chain(SUITE_SCENARIOS.iter().chain(BASELINE_SCENARIOS).map(|suite_entry| suite_entry.name()))
+            .chain(suite::all_scenarios().map(|suite_entry| suite_entry.name()))
             .chain(ComponentScenario::all().map(|scenario| scenario.name()))
     };
     for (profile, profile_settings) in &project.profiles {

@@ -292,6 +292,7 @@ impl TestReport {
         notes.extend(self.disabled_recovery_note());
         notes.extend(self.departure_notes());
         notes.extend(self.uncaught_error_note());
+        notes.extend(self.old_release_note());
         notes.extend(self.unchecked_rule_notes());
         notes.extend(validation_notes(self.predictions()));
         notes.extend(advice_notes(self.advice));

@@ -9,6 +9,7 @@ pub(crate) mod conclusion;
 mod exemptions;
 mod frequency;
 mod observed;
+mod old_release;
 mod parts;
 mod problems;
 mod regressions;

@@ -117,6 +117,7 @@ impl Part for Cluster {
         let mut items = Vec::from_iter(report.scenario_results().flat_map(|result| result.items()));
         items.extend(report.skipped_scenario_items());
         items.extend(report.feature_items());
+        items.extend(report.old_release_item());
         items.extend(report.saved_and_hung_items());
         items
     }

@@ -97,7 +97,10 @@ impl ScenarioResult<'_> {
             return Item { problems, ..request.with_status(status, message) };
         }
         match &summary.refused {
-            Some(reason) if subject.is_required => request.undecided(self.describe_refusal(reason), None),
+            // Whoever names an old release has asked for the scenarios that use it.
+            Some(reason) if subject.is_required || report.suite.is_some() && subject.has_two_releases() => {
+                request.undecided(self.describe_refusal(reason), None)
+            }
             _ if self.unfinished_runs > 0 => {
                 let wanted = pluralize(u128::from(runs) + self.unfinished_runs, "run");
                 request

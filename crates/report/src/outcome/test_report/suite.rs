@@ -244,6 +244,7 @@ impl TestReport {
     pub(super) fn suite_coverage_lines(&self) -> Vec<(&'static str, String)> {
         let Some(suite) = &self.suite else { return Vec::new() };
         let mut lines = vec![("tested", self.describe_totals(suite))];
+        lines.extend(self.upgrade_coverage_line());
         lines.extend(self.baseline_coverage_line());
         let mut add_line = |prefix: &str, items: Vec<String>| {
             lines.extend((!items.is_empty()).then(|| ("tested", format!("{prefix}{}", items.join(", ")))));

@@ -74,7 +74,12 @@ impl TestReport {
         // A part's first line has its totals.
         tested
             .extend(self.parts().into_iter().filter_map(|part| part.coverage_lines(self).into_iter().next()));
+        tested.extend(self.upgrade_coverage_line());
         tested.extend(self.baseline_coverage_line());
+        // The result line counts these runs with the known failures, which the user has not listed.
+        let old_release_note = self.old_release_note();
+        let shown_notes = usize::from(old_release_note.is_some());
+        tested.extend(old_release_note.map(|note| ("note", note)));
         for (label, line) in &tested {
             output.add(Style::Notice, format!("{label}: ")).plain(line).end_line();
         }
@@ -82,11 +87,12 @@ impl TestReport {
         let set_aside = self.items().iter().filter(|item| item.verdict == ItemVerdict::SetAside).count();
         let gaps = lines.iter().filter(|(label, _)| label.starts_with("not ")).count();
         let warnings = lines.iter().filter(|(label, _)| *label == "warning").count() + self.warnings().len();
+        let notes = self.notes().len() - lines.len() - shown_notes;
         let counts = [
             (set_aside, format!("{} set aside", pluralize(set_aside as u64, "item"))),
             (gaps, format!("{} in the coverage", pluralize(gaps as u64, "gap"))),
             (warnings, pluralize(warnings as u64, "warning")),
-            (self.notes().len() - lines.len(), pluralize((self.notes().len() - lines.len()) as u64, "note")),
+            (notes, pluralize(notes as u64, "note")),
         ];
         let counts = Vec::from_iter(counts.into_iter().filter(|(count, _)| *count > 0).map(|(_, text)| text));
         if !counts.is_empty() {

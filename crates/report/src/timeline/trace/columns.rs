@@ -446,6 +446,7 @@ mod tests {
         b: u32,
     ) -> Record {
         let (node, peer, time) = (NodeId(node), NodeId(1), time_ms * 1_000_000);
+        let peer = if kind == RecordKind::Started { NodeId(0) } else { peer };
         Record { time, step, cause: 0, term, a, b, node, peer, what: kind }
     }
 

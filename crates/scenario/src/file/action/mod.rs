@@ -26,7 +26,9 @@ use crate::file::action::args::{
 use crate::file::action::degradation::{FlapLinksArgs, IsolateArgs, SlowDiskArgs, links_to_json};
 use crate::file::action::late_message::LateMessageArgs;
 use crate::file::action::members::{AddNodesArgs, RemoveNodesArgs, ReplaceNodesArgs, SetMembersArgs};
-use crate::file::action::operator::{StateLossArgs, restart_to_json, state_loss_to_json};
+use crate::file::action::operator::{
+    StateLossArgs, UpgradeArgs, restart_to_json, state_loss_to_json, upgrade_to_json,
+};
 use crate::file::message::{FilterWithLatency, MessageFilter};
 use crate::file::random_value::Sampler;
 use crate::file::rate::ClockRate;
@@ -75,6 +77,10 @@ declare_actions! {
     /// Restart crashed nodes from their persisted state.
     "restart" => Restart(RestartArgs),
         r#"{ "at": "3s", "do": { "restart": { "node": "crashed" } } }"#;
+    /// Restart nodes on the new release, from what the old one has persisted. Running nodes crash first. It selects only
+    /// among the nodes that run the other release. Requires `old_program`.
+    "upgrade" => Upgrade(UpgradeArgs),
+        r#"{ "at": "1s", "do": { "upgrade": { "node": "follower" } } }"#;
     /// Kill processes, as `kill -9` does. Unlike after a `crash`, no write is lost, and clients are refused at once.
     "kill" => Kill(NodeArgs),
         r#"{ "at": "1s", "do": { "kill": { "node": "leader" } }, "for": "2s" }"#;
@@ -280,6 +286,7 @@ impl Action {
         match self {
             Self::Crash(crash_args) => crash_args.resolve(sampler, &path),
             Self::Restart(args) => args.resolve(sampler, &path),
+            Self::Upgrade(args) => args.resolve(),
             Self::Pause(args) => plan::Action::Pause(args.node.0),
             Self::Resume(args) => plan::Action::Resume(args.node.0),
             Self::Isolate(args) => args.resolve(),
@@ -373,6 +380,7 @@ pub(crate) fn action_to_json(action: &plan::Action) -> Json {
         plan::Action::Backup(node) => node_action_to_json("backup", *node, []),
         plan::Action::Restore(node, detection) => state_loss_to_json("restore", *node, *detection),
         plan::Action::RestartWith(node, options) => restart_to_json(*node, options),
+        plan::Action::Upgrade(node, release) => upgrade_to_json(*node, *release),
         plan::Action::Drift(node, rate) => node_action_to_json(
             "drift",
             *node,

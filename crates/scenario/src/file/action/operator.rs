@@ -1,11 +1,11 @@
-//! The arguments of `restart`, `wipe` and `restore`, and their conversion to and from a plan.
+//! The arguments of `restart`, `upgrade`, `wipe` and `restore`, and their conversion to and from a plan.
 
 use crate::file::action::args::node_action_to_json;
 use crate::file::option_value::OptionValue;
 use crate::file::random_value::Sampler;
 use crate::file::target::TargetSpec;
 use crate::file::to_json::number_to_json;
-use crate::model::plan::{Action, LossDetection, Target};
+use crate::model::plan::{Action, LossDetection, Release, Target};
 use crate::syntax::json::Json;
 use crate::syntax::path::JsonPath;
 use schemars::JsonSchema;
@@ -21,6 +21,18 @@ pub(crate) struct RestartArgs {
     pub(crate) node: TargetSpec,
     /// System options to change permanently. Running nodes crash first.
     pub(crate) options: Option<BTreeMap<String, OptionValue>>,
+}
+
+/// The arguments of `upgrade`.
+#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, expecting = "an object with `node`")]
+#[schemars(rename = "Upgrade")]
+pub(crate) struct UpgradeArgs {
+    /// The target nodes.
+    node: TargetSpec,
+    /// Return to the old release instead.
+    #[serde(default)]
+    rollback: bool,
 }
 
 /// The arguments of `wipe` and `restore`.
@@ -43,6 +55,12 @@ impl RestartArgs {
             (name.clone(), sampler.sample(&path.field(name), &value.0))
         };
         Action::RestartWith(self.node.0, options.iter().map(sample).collect())
+    }
+}
+
+impl UpgradeArgs {
+    pub(crate) fn resolve(self) -> Action {
+        Action::Upgrade(self.node.0, if self.rollback { Release::Old } else { Release::New })
     }
 }
 
@@ -69,6 +87,15 @@ pub(super) fn state_loss_to_json(action_name: &str, nodes: Target, detection: Lo
             node_action_to_json(action_name, nodes, [("if_detected", Json::Scalar("true".to_owned()))])
         }
         LossDetection::Required | LossDetection::NotRequired => node_action_to_json(action_name, nodes, []),
+    }
+}
+
+pub(super) fn upgrade_to_json(nodes: Target, release: Release) -> Json {
+    match release {
+        Release::Old => {
+            node_action_to_json("upgrade", nodes, [("rollback", Json::Scalar("true".to_owned()))])
+        }
+        Release::New => node_action_to_json("upgrade", nodes, []),
     }
 }
 

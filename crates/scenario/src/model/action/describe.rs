@@ -5,6 +5,7 @@ use crate::model::action::node_names::{NodeNames, TargetField};
 use crate::model::action::{
     Action, AdminRequest, Direction, Interference, MessageSelector, ScriptedRequest, Target,
 };
+use crate::model::upgrade::Release;
 use crate::text::{format_duration, format_rate, node_ranges};
 
 impl Action {
@@ -58,6 +59,8 @@ impl Action {
                 let options = Vec::from_iter(options.iter().map(|(name, value)| format!("{name}={value}")));
                 format!("restart {} with {}", name(target), options.join(", "))
             }
+            Self::Upgrade(target, Release::New) => format!("upgrade {} to the new release", name(target)),
+            Self::Upgrade(target, Release::Old) => format!("roll {} back to the old release", name(target)),
             Self::Drift(target, ppm) => format!("run the clock of {} at {}", name(target), format_rate(*ppm)),
             Self::Jump(target, offset) => {
                 format!("move the clock of {} forward by {}", name(target), format_duration(*offset))

@@ -18,6 +18,7 @@ pub use throttle::Throttle;
 
 use crate::model::action::degradation::LinkFault;
 use crate::model::action::node_names::TargetField;
+use crate::model::upgrade::Release;
 use crate::random::distribution::Distribution;
 use std::collections::BTreeMap;
 use whitewater_check::operation::Operation;
@@ -73,6 +74,8 @@ pub enum Action {
     Restore(Target, LossDetection),
     /// Stops the nodes if they are running, and starts them with these system options changed.
     RestartWith(Target, BTreeMap<String, u64>),
+    /// Stops the nodes if they are running, and starts them on this release. It leaves out those that run it already.
+    Upgrade(Target, Release),
     /// The target nodes' clocks run at the given rate, in parts per million (1,000,000 is normal speed).
     Drift(Target, u32),
     /// Clocks jump forward by this duration.
@@ -297,7 +300,9 @@ impl Action {
             Self::Damage(target) => instant_fault(Family::Damage, Some(target)),
             Self::Wipe(target, LossDetection::NotRequired) => instant_fault(Family::Wipe, Some(target)),
             Self::Wipe(target, _) | Self::Restore(target, _) => undoable_fault(Family::Wipe, Some(target)),
-            Self::RestartWith(target, _) => instant_fault(Family::Crash, Some(target)),
+            Self::RestartWith(target, _) | Self::Upgrade(target, _) => {
+                instant_fault(Family::Crash, Some(target))
+            }
             Self::Drift(target, _) => undoable_fault(Family::Drift, Some(target)),
             Self::Jump(target, _) => instant_fault(Family::Jump, Some(target)),
             Self::Timeout(target) => instant_fault(Family::Timeout, Some(target)),
@@ -343,7 +348,7 @@ impl Action {
         )
     }
 
-    /// Returns true for what an operator does to a node's disk or settings. It leaves out the nodes on which it is not possible.
+    /// Returns true for what an operator does to a node's disk, settings or release. It leaves out the nodes on which it is not possible.
     #[must_use]
     pub fn is_operator_action(&self) -> bool {
         matches!(
@@ -351,6 +356,7 @@ impl Action {
             Self::Backup(_)
                 | Self::Restore(..)
                 | Self::RestartWith(..)
+                | Self::Upgrade(..)
                 | Self::Wipe(_, LossDetection::Required | LossDetection::SkipIfMissing)
         )
     }

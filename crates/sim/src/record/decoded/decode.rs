@@ -7,7 +7,17 @@ use crate::record::decoded::partial_write::PartialWrite;
 use crate::record::decoded::partition::Partition;
 use crate::record::trace::{DiskState, Record, RecordDetail, RecordKind};
 use whitewater_check::observe::Kind;
-use whitewater_check::types::{Index, Term};
+use whitewater_check::types::{Index, NodeId, Term};
+use whitewater_scenario::plan::Release;
+
+/// The `peer` of a `Started` record.
+pub(crate) fn encode_release(release: Option<Release>) -> NodeId {
+    NodeId(release.map_or(0, |release| release as u8 + 1))
+}
+
+fn decode_release(peer: NodeId) -> Option<Release> {
+    Release::ALL.get(peer.slot().checked_sub(1)?).copied()
+}
 
 impl Record {
     /// Decodes the record into an event with named fields.
@@ -20,7 +30,9 @@ impl Record {
         let request = RequestId { client: a, serial: b };
         let traced_message = |kind| TracedMessage { kind, peer, term, payload: decode_payload(kind, self) };
         match self.what {
-            RecordKind::Started => TraceEvent::Started { term, last_index: a, snapshot_index: b },
+            RecordKind::Started => {
+                TraceEvent::Started { term, last_index: a, snapshot_index: b, release: decode_release(peer) }
+            }
             RecordKind::ElectionTimeout => TraceEvent::ElectionTimeout,
             RecordKind::Interval => TraceEvent::Interval { timer: a.checked_sub(1) },
             RecordKind::Received(kind) => TraceEvent::Received { message: traced_message(kind) },

@@ -10,6 +10,7 @@ use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Command, Index, NodeId};
 use whitewater_scenario::plan::Direction;
+use whitewater_scenario::plan::Release;
 
 /// A decoded trace record. The time, step, cause and node are not repeated here: read them from the
 /// `Record`.
@@ -17,8 +18,9 @@ use whitewater_scenario::plan::Direction;
 #[non_exhaustive]
 #[expect(missing_docs, reason = "each variant describes its fields")]
 pub enum TraceEvent {
-    /// The process started. Its log ends at `last_index`, and its snapshot ends at `snapshot_index`.
-    Started { term: u32, last_index: u32, snapshot_index: u32 },
+    /// The process started. Its log ends at `last_index`, and its snapshot ends at `snapshot_index`. It has a
+    /// `release` only in an upgrade test.
+    Started { term: u32, last_index: u32, snapshot_index: u32, release: Option<Release> },
     /// The election timer fired.
     ElectionTimeout,
     /// The interval timer fired if `timer` is `None`; otherwise the custom timer with that ID fired.

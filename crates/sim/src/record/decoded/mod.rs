@@ -12,7 +12,7 @@ mod message;
 mod partial_write;
 mod partition;
 
-pub(crate) use decode::restored_disk_detail;
+pub(crate) use decode::{encode_release, restored_disk_detail};
 pub use event::{RequestId, TraceEvent};
 pub use link_state::LinkState;
 pub use message::{Payload, TracedMessage};

@@ -34,6 +34,7 @@ use crate::replica::System;
 use crate::world::World;
 use crate::world::faults::applied::Applied;
 use crate::world::faults::degradation::Links;
+use std::collections::BTreeMap;
 use whitewater_check::types::{At, Nanos, NodeId};
 use whitewater_scenario::draws::{Key, uniform_between};
 use whitewater_scenario::family::Family;
@@ -266,6 +267,7 @@ impl<S: System> World<S> {
             | Action::CrashAfterEffects(..)
             | Action::Restart(_)
             | Action::RestartWith(..)
+            | Action::Upgrade(..)
             | Action::Pause(_)
             | Action::Resume(_)
             | Action::Isolate(..)
@@ -362,7 +364,10 @@ impl<S: System> World<S> {
                 Applied::DONE
             }
             Action::RestartWith(_, options) => {
-                self.restart_with_options(nodes, options).map(|()| Applied::DONE)?
+                self.restart_changed(nodes, options, None).map(|()| Applied::DONE)?
+            }
+            Action::Upgrade(_, release) => {
+                self.restart_changed(nodes, &BTreeMap::new(), Some(*release)).map(|()| Applied::DONE)?
             }
             Action::Drift(_, rate) => self.impose(NodeFault::Drift(*rate), nodes),
             Action::Jump(_, offset) => {

@@ -1,4 +1,4 @@
-//! What operators do to nodes: backups, restores, wipes, and restarts with other options.
+//! What operators do to nodes: backups, restores, wipes, upgrades, and restarts with other options.
 //!
 //! `environment::lost_state` states what a system that detects lost state must do afterwards, and
 //! `monitors::lost_nodes` how the recovery phase treats such nodes.
@@ -15,9 +15,9 @@ use crate::world::faults::lifetime;
 use crate::world::systems::detection_for;
 use std::collections::BTreeMap;
 use whitewater_check::membership::Membership;
-use whitewater_check::types::NodeId;
+use whitewater_check::types::{At, NodeId};
 use whitewater_scenario::draws::Key;
-use whitewater_scenario::plan::{Action, CrashMode, LossDetection, Target};
+use whitewater_scenario::plan::{Action, CrashMode, LossDetection, Release, Target};
 use whitewater_scenario::text::nodes_in_mask;
 
 impl<S: System> World<S> {
@@ -59,6 +59,9 @@ impl<S: System> World<S> {
             }
             Action::Restore(..) if is_detected && self.may_be_quorum_by_itself(node) => {
                 Some("the node could be a quorum by itself, so no peer could reveal the loss")
+            }
+            Action::Upgrade(_, release) if self.systems.release_of(node) == Some(*release) => {
+                Some("the node was already on that release")
             }
             _ => None,
         }
@@ -174,15 +177,28 @@ impl<S: System> World<S> {
         }
     }
 
-    /// Restarts `nodes` with changed system options. Returns `None`, and changes nothing, if the system
-    /// rejects the options that would result for one of them.
-    pub(crate) fn restart_with_options(&mut self, nodes: u64, options: &BTreeMap<String, u64>) -> Option<()> {
+    /// Restarts `nodes` with changed system options, and on `release` if that is set. Returns `None`, and changes nothing,
+    /// if the system rejects the options that would result for one of them.
+    pub(crate) fn restart_changed(
+        &mut self,
+        nodes: u64,
+        options: &BTreeMap<String, u64>,
+        release: Option<Release>,
+    ) -> Option<()> {
         let reconfigure =
-            |node| Some((node, self.systems.with_changed_options(&self.plan, node, options).ok()?));
+            |node| Some((node, self.systems.for_restart(&self.plan, node, options, release).ok()?));
         let systems: Vec<(NodeId, S)> = nodes_in_mask(nodes).map(reconfigure).collect::<Option<_>>()?;
         for (node, system) in systems {
             self.crash(node);
             self.systems.replace(node, system);
+            if let Some(release) = release {
+                let at = At { time: self.environment.now, step: self.environment.step_count, node };
+                self.systems
+                    .releases
+                    .as_mut()
+                    .expect("an upgrade has two releases")
+                    .record_change(at, release);
+            }
             for (name, value) in options {
                 // The liveness check and the read checks look options up in the plan.
                 self.plan.system.options.insert(format!("{node}.{name}"), *value);

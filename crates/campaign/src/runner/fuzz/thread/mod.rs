@@ -9,6 +9,7 @@ use crate::jobs::interleaved::{AbortedRuns, InterleavedRuns};
 use crate::runner::finished::FinishedRun;
 use crate::runner::fuzz::shared::{SharedState, ThreadState};
 use crate::runner::worker::{Worker, lock_ignoring_poison};
+use crate::seed::upgrade_controls::needs_controls;
 use crate::seed::{Keep, PreparedSeed, SeedRequest, SeedRun};
 use std::sync::Arc;
 use whitewater_scenario::draws::mix;
@@ -198,7 +199,7 @@ impl FuzzThread<'_> {
         self.interleaved_runs.start(claimed_seed, || self.worker.new_runner(&batch), execute_run);
     }
 
-    /// Returns the result to record for a seed. That is `interleaved_run`, unless it is `None` or the seed
+    /// Returns the result to record for a seed. That is `interleaved_run`, unless it is `None`, it needs control runs, or the seed
     /// is sampled for a determinism check; in those cases the seed is run without interleaving. Returns
     /// `None` if the run was cancelled.
     fn run_or_verify_seed(
@@ -209,9 +210,14 @@ impl FuzzThread<'_> {
         if self.worker.is_cancelled() {
             return None;
         }
-        let needs_determinism_check =
-            is_sampled_for_determinism_check(&self.shared.jobs[job_index].batch(), seed);
-        if !needs_determinism_check && interleaved_run.is_some() {
+        let batch = self.shared.jobs[job_index].batch();
+        let needs_determinism_check = is_sampled_for_determinism_check(&batch, seed);
+        let is_final = |run: &FinishedRun| {
+            !run.result
+                .as_ref()
+                .is_ok_and(|(verdict, _)| needs_controls(verdict, batch.scenario.exemptions()))
+        };
+        if !needs_determinism_check && interleaved_run.as_ref().is_some_and(is_final) {
             return interleaved_run;
         }
         // If there is no digest from an interleaved run to compare with, a determinism check has to run

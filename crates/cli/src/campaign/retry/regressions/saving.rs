@@ -21,6 +21,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use whitewater_campaign::group::FailureGroup;
+use whitewater_check::exemptions::ADAPTER_ERROR;
 use whitewater_check::property::Property;
 use whitewater_components::{ComponentCapsule, ComponentResults, kinds};
 use whitewater_report::format::pluralize;
@@ -40,9 +41,6 @@ const MIN_FAILURE_RATE_RATIO: u64 = 4;
 
 /// A test's name often matches a pattern that is meant for build output, such as `*.*/` or `*_test`.
 const BY_TEST_GITIGNORE: &str = "# Commit these regressions, whatever other rules ignore.\n!*/\n!*.json\n";
-
-/// What a kit's `panic` contains if the mistake is in the user's test.
-const ADAPTER_ERROR: &str = "AdapterError: ";
 
 /// Saves the failures that no failing regression test covers yet. A single shard saves nothing and
 /// leaves saving to `merge`, because all shards must see the same regressions folder.

@@ -3,14 +3,17 @@
 //! The shrinker, the advice and the blame check run edited plans that no scenario describes, so they call the runner
 //! themselves. Clippy keeps the commands from doing that.
 
+pub(crate) mod upgrade_controls;
+
 use crate::jobs::batch::Batch;
 use crate::recording::lean::{RecordedDetail, record_lean};
 use crate::recording::window::{
     MAX_EVENTS_RECORDED_WHOLE, record_window, window_around_failure, window_up_to,
 };
 use crate::recording::{Recording, record_with_contents, run_with_log};
+use crate::seed::upgrade_controls::run_with_controls;
 use crate::summary::judge_alone;
-use whitewater_check::exemptions::Exemptions;
+use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_check::property::PropertyClass;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
@@ -136,7 +139,7 @@ pub fn run_seed_on(
     seed: u64,
     request: SeedRequest<'_>,
 ) -> Result<SeedRun, Unsupported> {
-    PreparedSeed::new(batch, seed).run(runner, request)
+    PreparedSeed::new(batch, seed).run_with_controls(runner, batch, request)
 }
 
 /// A seed of a batch, with all that it takes to run it. It borrows nothing, so an interleaved run can own it.
@@ -153,6 +156,25 @@ impl PreparedSeed {
             plan: batch.plan(seed),
             exemptions: batch.scenario.exemptions().clone(),
             sole_run_of: (batch.seeds.count() == 1).then(|| batch.scenario.clone()),
+        }
+    }
+
+    /// Accepts these failures of the old release.
+    fn accepting(self, old_release_causes: Vec<Cause>) -> Self {
+        Self { exemptions: self.exemptions.with_old_release_causes(old_release_causes), ..self }
+    }
+
+    /// Like [`Self::run`], and if the seed has two releases and fails, also its control runs. `batch` is its own.
+    pub(crate) fn run_with_controls(
+        self,
+        runner: &mut dyn Runner,
+        batch: &Batch<'_>,
+        request: SeedRequest<'_>,
+    ) -> Result<SeedRun, Unsupported> {
+        if self.plan.has_two_releases() && request.observer.is_none() {
+            run_with_controls(runner, batch, self.plan.seed, request)
+        } else {
+            self.run(runner, request)
         }
     }
 
