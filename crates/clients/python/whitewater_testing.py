@@ -128,12 +128,16 @@ def _test(kind: str, args: Sequence[str], serve: functools.partial[None]) -> Non
         serve()
 
 
+def _root_of(file: Path) -> Path:
+    roots = (folder for folder in file.parents if any((folder / marker).exists() for marker in _ROOT_MARKERS))
+    return next(roots, file.parent)
+
+
 def _run_command(kind: str, subject: str, args: Sequence[str]) -> None:
     import subprocess
 
     file, name = _current_test()
-    is_root = (folder for folder in file.parents if any((folder / marker).exists() for marker in _ROOT_MARKERS))
-    root = next(is_root, file.parent)
+    root = _root_of(file)
     test_id = f"{file.relative_to(root).as_posix()}::{name}"
     is_live = _shows_output()
     progress = "--progress=plain" if is_live else "--progress=none"
@@ -341,6 +345,20 @@ def _change_folder(folder: str) -> None:
         sys.exit(f"WHITEWATER_PYTEST_DIR: {error}; name the folder in which pytest ran")
 
 
+def _enter_checkout(test_id: str) -> str:
+    """Makes the test of an old release import that release's modules, and returns its ID in its own project."""
+    file, _, name = test_id.partition("::")
+    path, here = Path(file).resolve(), Path.cwd()
+    root = _root_of(path)
+    if root != here:
+        folders = [Path(folder).resolve() for folder in sys.path]
+        counterparts = [root / folder.relative_to(here) for folder in folders if folder.is_relative_to(here)]
+        # These also precede a copy of the new release that is installed.
+        sys.path[:0] = map(str, [*counterparts, root, root / "src"])
+        _change_folder(str(root))
+    return f"{path.relative_to(root).as_posix()}::{name}"
+
+
 def _run_child(test_id: str) -> None:
     """Runs one test up to its call of Whitewater."""
     import unittest
@@ -375,4 +393,5 @@ if __name__ == "__main__":
     # The test imports this file under its own name, and must find the streams there.
     import whitewater_testing
 
-    whitewater_testing._run_child(sys.argv[1])
+    is_old_release = sys.argv[1] == "--old-release"
+    whitewater_testing._run_child(_enter_checkout(sys.argv[2]) if is_old_release else sys.argv[1])

@@ -89,6 +89,19 @@ def test_raft(repository):
     repository.run(repository.replay_command(report), 1)
 
 
+def test_old_release_imports_its_own_checkout(repository):
+    imports = "from raft import Raft\nfrom whitewater_testing import assert_raft\n"
+    for root in ("", "old/"):
+        repository.copy("python/raft.py", f"{root}src/raft.py")
+        repository.write(f"{root}pyproject.toml", "")
+        repository.write(f"{root}tests/test_raft.py", imports + "def test_raft(): assert_raft(Raft)")
+    repository.write("whitewater.toml", 'old_program = "old/tests/test_raft.py::test_raft"')
+    repository.env.update(WHITEWATER_ARGS="--only upgrade-mixed --budget 200000 --no-shrink", PYTHONPATH="src")
+    assert "PASSED" in repository.run("pytest -s tests")
+    repository.edit("src/raft.py", "try_from", "hint")
+    assert "the upgrade matters" in repository.run("pytest tests", 1)
+
+
 @pytest.mark.skipif(sys.platform != "linux", reason="the recorder needs Linux")
 def test_store(repository):
     repository.copy("python/store/starter/wal.py", "wal.py")

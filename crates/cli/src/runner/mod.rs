@@ -43,13 +43,21 @@ pub(crate) fn select_test(global_args: &mut GlobalArgs) -> Result<Option<PathBuf
 ///
 /// Returns an error if a test is missing or does not compile.
 pub(crate) fn prepare_tests(global_args: &mut GlobalArgs, is_for_debugger: bool) -> Result<(), CliError> {
-    let cluster = global_args.program_command().map(|command| (TestedPart::Cluster, command));
-    let components = global_args.named_components().into_iter().flat_map(|kind| {
-        let commands = global_args.component_commands(kind).into_iter().flatten();
-        commands.map(move |command| (TestedPart::Component(kind), command))
+    // A part's second command starts its old release.
+    let cluster =
+        (TestedPart::Cluster, vec![global_args.program_command(), global_args.old_program_command()]);
+    let components = global_args.named_components().into_iter();
+    let parts = components
+        .map(|kind| (TestedPart::Component(kind), global_args.component_commands(kind)))
+        .chain([cluster]);
+    let commands = parts.flat_map(|(part, commands)| {
+        commands
+            .into_iter()
+            .enumerate()
+            .filter_map(move |(position, command)| Some((part, command?, position > 0)))
     });
     let mut prepared = Vec::new();
-    for (part, command) in components.chain(cluster) {
+    for (part, command, is_old) in commands {
         let folder = command.working_dir.unwrap_or(Path::new(""));
         let Some(id) = TestId::parse(command.line, folder) else { continue };
         let file = folder.join(command.line.split("::").next().unwrap_or(command.line));
@@ -61,14 +69,16 @@ pub(crate) fn prepare_tests(global_args: &mut GlobalArgs, is_for_debugger: bool)
                 )));
         }
         let (argv, working_dir) = if id.is_go() {
-            let executable = create_work_dir(folder)?.join(id.name() + ".test" + env::consts::EXE_SUFFIX);
+            // A test has the same name in every checkout.
+            let name = id.name() + if is_old { ".old" } else { "" };
+            let executable = create_work_dir(folder)?.join(name + ".test" + env::consts::EXE_SUFFIX);
             let test = go::GoTest { file: &file, function: id.function.as_deref(), part, is_for_debugger };
             (test.build(&executable)?, file.with_file_name(""))
         } else {
-            (
-                Vec::from([&python(), "-m", "whitewater_testing", command.line].map(str::to_owned)),
-                folder.to_owned(),
-            )
+            let mut argv = vec![python(), "-m".to_owned(), "whitewater_testing".to_owned()];
+            argv.extend(is_old.then(|| "--old-release".to_owned()));
+            argv.push(command.line.to_owned());
+            (argv, folder.to_owned())
         };
         let line = Vec::from_iter(argv.iter().map(|word| command_line::quote(word))).join(" ");
         prepared.push((command.line.to_owned(), TestCommand { line, working_dir }));
