@@ -126,6 +126,12 @@ class Tests(unittest.TestCase):
         self.assertRaisesRegex(ValueError, "from 0 to 254", node.set_timer, 255, 1)
         self.assertRaisesRegex(ValueError, "numbered from 1", node.add_chunk, Snapshot(), 0, 3)
 
+    def test_a_portable_run_refuses_handles(self) -> None:
+        self.assertTrue(hello("play(LibraryNode, portable=True)")["portable"])
+        node = Probe(portable=True)
+        self.assertRaisesRegex(whitewater.AdapterError, "encoded message", node.send_object, 2, "Any", None)
+        self.assertRaisesRegex(whitewater.AdapterError, "encoded value", node.reference, None)
+
     def test_a_plain_node_may_use_the_same_names(self) -> None:
         added = {*vars(LibraryNode), *vars(LibraryNode)["__annotations__"]} - {*dir(Node)}
         node = Node({"node": 1, **START, "log": []})
