@@ -15,7 +15,8 @@ struct ww_table {
     struct ww_text objects;
 };
 
-/* Adds an object, and returns a handle that is never 0. A message or a payload can hold the handle. */
+/* Adds an object, and returns a handle that is never 0. A message or a payload can hold the handle, unless
+ * `start.is_portable` is set. */
 static inline uint64_t ww_table_add(struct ww_table *table, void *object)
 {
     ww_append(&table->objects, &object, sizeof object);
@@ -46,6 +47,9 @@ static inline void ww_table_clear(struct ww_table *table, void (*release)(void *
 static inline void ww_send_object(struct ww *ww, struct ww_table *table, int to, struct ww_info info, void *object)
 {
     uint64_t handle = ww_table_add(table, object);
+    if (ww_current_run(ww)->is_portable) {
+        ww_fail("AdapterError: ww_send_object cannot reach another release", "if `is_portable`, use ww_send");
+    }
     if (!ww->message_references) ww_fail("ww_send_object needs a declaration", "set `message_references` in struct ww");
     ww_send(ww, to, info, &handle, sizeof handle);
 }
