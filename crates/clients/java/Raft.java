@@ -31,7 +31,7 @@ public final class Raft extends Node {
     /** Remove {@code interleaveRuns} if you add mutable static state. */
     public static void main(String[] args) {
         new Program("java-raft").options("entries_per_append", "snapshot_every").snapshots()
-                .objectsByReference().interleaveRuns().run(Raft::new);
+                .objectsByReference().portable().interleaveRuns().run(Raft::new);
     }
 
     // Events
@@ -72,7 +72,7 @@ public final class Raft extends Node {
 
     @Override
     protected void message(int from, Object object) {
-        Message message = (Message) object;
+        Message message = startup().isPortable() ? Message.decode((List<?>) object) : (Message) object;
         if (message.term() > currentTerm) {
             enterTerm(message.term());
         }
@@ -109,7 +109,7 @@ public final class Raft extends Node {
     /** The term, vote and entries that a message depends on must be durable before it leaves. */
     private void syncAndSend(int to, Message message) {
         sync();
-        send(to, message.metadata(), message);
+        send(to, message.metadata(), startup().isPortable() ? message.encode() : message);
     }
 
     // Elections (section 5.2)

@@ -213,6 +213,21 @@ final class ClientTest {
         });
     }
 
+    static void testPortableRunRefusesObjects() {
+        List<Consumer<Node>> misuses = List.of(
+                node -> node.send(2, Metadata.custom("M"), List.of(new Object())),
+                node -> node.writeSnapshot(new Snapshot(1, 1, "s", null, 5)),
+                node -> node.startup().isFirstStart());
+        for (Consumer<Node> misuse : misuses) {
+            assertContains(responses(new Program("p").objectsByReference().portable(), () -> new Harness.Idle() {
+                @Override
+                protected void started(Start start) {
+                    misuse.accept(this);
+                }
+            }, start(",'portable':true")).get(0), "AdapterError: ");
+        }
+    }
+
     static void testEffectsOutsideAStepAreRefused() {
         assertContains(responseOf(node -> CompletableFuture.runAsync(node::halt).join()), "acted on another thread");
         assertContains(responseOf(node -> CompletableFuture.runAsync(node::halt).exceptionally(error -> null).join()),

@@ -189,7 +189,8 @@ public abstract class Node {
         metadata.writePayloadSize(response());
         response().effect("send", json -> {
             metadata.writeFields(json.open('{').field("to", to));
-            json.key("message").value(run.references().encodeMessage(message)).close('}');
+            run.references().writeMessage(json.key("message"), message);
+            json.close('}');
         });
     }
 
@@ -328,6 +329,7 @@ public abstract class Node {
         run = owner;
         response = sharedResponse;
         start = new Start(event, owner.references(), isFirst);
+        owner.references().setPortable(start.isPortable());
         random = new Random(event.number("luck"));
         id = event.integer("node");
         nodeCount = start.nodeCount();

@@ -153,6 +153,14 @@ public final class Program {
         return declare("message_references", true);
     }
 
+    /**
+     * Nodes do without {@link #objectsByReference} if {@link Start#isPortable} says so. A program that passes objects
+     * needs this to test upgrades.
+     */
+    public Program portable() {
+        return declare("portable", true);
+    }
+
     /** Hosts several runs at a time, which is faster. Nodes must not share mutable static state. */
     public Program interleaveRuns() {
         return declare("compiled", true).declare("slots", Session.SLOTS);

@@ -72,8 +72,22 @@ public final class Start {
         return value > 0 ? value : fallback;
     }
 
-    /** Whether the node has not run before in this run. Its disk may still be preloaded. */
+    /**
+     * Whether the run tests an upgrade, so that messages must be JSON values and payloads strings. Needs
+     * {@link Program#portable}.
+     */
+    public boolean isPortable() {
+        return event.flag("portable");
+    }
+
+    /**
+     * Whether the node has not run before in this run. Its disk may still be preloaded. A release cannot know whether
+     * another has run, so use {@link #hasEmptyDisk} if you test upgrades.
+     */
     public boolean isFirstStart() {
+        if (isPortable()) {
+            throw new IllegalStateException("AdapterError: isFirstStart() cannot span releases; use hasEmptyDisk()");
+        }
         return isFirst;
     }
 
