@@ -4,7 +4,7 @@ Write an `Adapter`, and pass it to `whitewater_testing.assert_asyncio_raft` in a
 """
 
 from .adapter import Adapter
-from .node import serve
+from .server import serve
 from .state import State
 
 __all__ = ["Adapter", "State", "serve"]

@@ -12,13 +12,14 @@ from functools import partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
-from .decoding import extract_call
+from .decoding import Fields, extract_call
 from .messages import Packet
 from .network import Network
 
 if TYPE_CHECKING:
     from .node import AsyncioNode
 
+Arguments = tuple[tuple[object, ...], dict[str, object]]
 Copy = Callable[[], Any]
 """Returns a value as it was when it was sent."""
 
@@ -54,26 +55,36 @@ class Calls:
             values = inspect.signature(attrgetter(method)(node.adapter)).bind(*arguments, **named).arguments
         except (AttributeError, TypeError) as error:
             node.loop.refuse(f"cannot call {method}: {error}; name a method of the adapter, such as raft.request_vote")
-        data = self._copy((arguments, named))
-
-        def arrive(network: Network, request: Packet) -> None:
-            node.loop.network.unreached_since.pop(peer, None)
-            if not request.has_arrived and network.node.accepts_calls():
-                network.node.accept(request)
-                network.node.loop.create_task(network.node.calls._serve(request, method, data, reply))
-
-        request = Packet(node.id, peer, extract_call(dict(values), method.rpartition(".")[2]), arrive)
+        fields = extract_call(dict(values), method.rpartition(".")[2])
+        request = self._new_request(peer, fields, method, (arguments, named), reply)
         node.transmit(request)
         return request
 
-    async def _serve(self, request: Packet, method: str, data: Copy, reply: asyncio.Future[Any] | None) -> None:
+    def _new_request(self, peer: int, fields: Fields, method: str, values: Arguments, reply: Any) -> Packet:
+        node, data = self._node, self._copy(values)
+
+        def arrive(network: Network, request: Packet) -> None:
+            node.loop.network.unreached_since.pop(peer, None)
+            network.node.calls._receive(request, method, data, reply)
+
+        return Packet(node.id, peer, fields, arrive)
+
+    def _new_reply(self, request: Packet, fields: Fields, result: object, reply: Any) -> Packet:
+        return Packet(request.to, request.sender, fields, partial(_return, reply, self._copy(result)))
+
+    def _receive(self, request: Packet, method: str, data: Copy, reply: object) -> None:
+        if not request.has_arrived and self._node.accepts_calls():
+            self._node.accept(request)
+            self._node.loop.create_task(self._serve(request, method, data, reply))
+
+    async def _serve(self, request: Packet, method: str, data: Copy, reply: object) -> None:
         arguments, named = data()
         result = attrgetter(method)(self._node.adapter)(*arguments, **named)
         if inspect.isawaitable(result):
             result = await result
         if reply is not None:
             fields = extract_call([result], method.rpartition(".")[2] + "Reply")
-            packet = Packet(request.to, request.sender, fields, partial(_return, reply, self._copy(result)))
+            packet = self._new_reply(request, fields, result, reply)
             self._node.transmit(packet)
             packet.cause = request
 

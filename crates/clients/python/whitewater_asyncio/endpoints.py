@@ -49,16 +49,22 @@ class Datagrams(asyncio.DatagramTransport):
             self._protocol.error_received(OSError(errno.EMSGSIZE, "Message too long"))
         else:
             to, port = self._network.route(address)
-            packet = Packet(node.id, to, decode(data := bytes(data)), partial(self._arrive, port, data))
+            packet = self._new_packet(to, port, bytes(data))
             packet.is_datagram = True
             node.transmit(packet)
 
+    def _new_packet(self, to: int, port: int, data: bytes) -> Packet:
+        return Packet(self._network.node.id, to, decode(data), partial(self._arrive, port, data))
+
+    def _receive(self, packet: Packet, data: bytes, source: Address) -> None:
+        # A connected socket hears only its peer.
+        if not self._remote or self._network.route(self._remote) == (packet.sender, source[1]):
+            self._network.node.accept(packet)
+            self._protocol.datagram_received(data, source)
+
     def _arrive(self, port: int, data: bytes, network: Network, packet: Packet) -> None:
         if receiver := network.endpoints.get(("udp", port)):
-            # A connected socket hears only its peer.
-            if not receiver._remote or network.route(receiver._remote) == (packet.sender, self._address[1]):
-                network.node.accept(packet)
-                receiver._protocol.datagram_received(data, self._address)
+            receiver._receive(packet, data, self._address)
         elif self._remote:
             refusal = Packet(packet.to, packet.sender, None, self._on_refusal)
             refusal.metadata = '"kind":"PortUnreachable"'
@@ -88,6 +94,8 @@ class Endpoints(Scheduler):
 
     network: Network
     threads: Threads
+    datagrams_class = Datagrams
+    stream_class = Stream
 
     def run_in_executor(self, executor: object, func: Any, *arguments: Any) -> asyncio.Future[Any]:
         return self.threads.submit(executor, func, arguments)
@@ -100,7 +108,7 @@ class Endpoints(Scheduler):
     ) -> tuple[Datagrams, Any]:
         self._check_options("create_datagram_endpoint", options)
         protocol = protocol_factory()
-        transport = Datagrams(self.network, protocol, local_addr and local_addr[1], remote_addr)
+        transport = self.datagrams_class(self.network, protocol, local_addr and local_addr[1], remote_addr)
         protocol.connection_made(transport)
         return transport, protocol
 
@@ -117,7 +125,8 @@ class Endpoints(Scheduler):
             host, port = options.pop("sock")  # From `choose_address`.
         self._check_options("create_connection", options)
         peer, port = self.network.route((host, port))
-        return await Stream(self.network, peer, self.network.allocate(), (host, port)).connect(protocol_factory)
+        stream = self.stream_class(self.network, peer, self.network.allocate(), (host, port))
+        return await stream.connect(protocol_factory)
 
     async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> list[Any]:
         return [(socket.AF_INET, options.get("type") or socket.SOCK_STREAM, 0, "", (host, port))]

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from .state import AdapterError
+from whitewater import AdapterError
 
 if TYPE_CHECKING:
     from .node import AsyncioNode

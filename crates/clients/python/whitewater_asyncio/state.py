@@ -9,17 +9,13 @@ from enum import Enum
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from whitewater import Entry, Role
+from whitewater import AdapterError, Entry, Role
 
 from .decoding import fields_of
 
 _TOKEN = re.compile(r"ww\d+_")
 _WORD = re.compile(r"-?\w+")
 _MAX_DEPTH = 6
-
-
-class AdapterError(ValueError):
-    """A mistake in the adapter. Whitewater knows this name, and saves no regression of the Raft for it."""
 
 
 @dataclass
@@ -63,10 +59,16 @@ class History:
 
     def new_token(self, command: str) -> str:
         """Names one attempt at a command, in characters that survive any encoding."""
-        prefix = f"ww{len(self.commands)}_"
+        prefix = self._new_prefix(command)
         token = prefix + command.replace("#", "_")
         self.commands[prefix] = self.tokens[token] = command
         return token
+
+    def _new_prefix(self, command: str) -> str:
+        return f"ww{len(self.commands)}_"
+
+    def _prefixes_in(self, text: str) -> list[str]:
+        return _TOKEN.findall(text)
 
     def commands_in(self, value: object, depth: int = 0) -> list[str]:
         """Finds the tokens in a value, however the adapter or the Raft has wrapped them."""
@@ -74,7 +76,7 @@ class History:
             return []
         if type(value) is str and value in self.tokens:
             return [self.tokens[value]]
-        if tokens := _TOKEN.findall(repr(value)):
+        if tokens := self._prefixes_in(repr(value)):
             if len(tokens) == 1 and tokens[0] in self.commands:
                 return [self.commands[tokens[0]]]
             return [self.commands[token] for token in dict.fromkeys(tokens) if token in self.commands]

@@ -34,7 +34,7 @@ def socket_info(address: Address, peer: Address | None = None) -> dict[str, Any]
     return {"sockname": address, "peername": peer, "socket": view}
 
 
-class _Segment(Packet):
+class Segment(Packet):
     data = b""
     is_last = False
 
@@ -51,8 +51,8 @@ class Stream(asyncio.Transport):
         self._protocol: Any = None
         self._connected = self._node.loop.create_future()
         self._sent = self._delivered = 0
-        self._last_segment: _Segment | None = None
-        self._held: dict[int, _Segment] = {}
+        self._last_segment: Segment | None = None
+        self._held: dict[int, Segment] = {}
         self._server: Server | None = None
         self._is_closed = self._has_sent_eof = self._has_received_eof = self._is_paused = False
         self._has_exited = False
@@ -100,9 +100,12 @@ class Stream(asyncio.Transport):
         self._other = other
         self._network.streams[self] = network.streams[other] = None
         other._signal(network, "TcpAccept", self._on_accept)
-        other._server = server
-        server.connections[other] = None
-        other._attach(server.factory())
+        other._join(server)
+
+    def _join(self, server: Server) -> None:
+        self._server = server
+        server.connections[self] = None
+        self._attach(server.factory())
 
     def _on_accept(self, network: Network) -> None:
         if network is self._network and not self._connected.done():
@@ -162,6 +165,9 @@ class Stream(asyncio.Transport):
     def _is_open(self) -> bool:
         return self._node.is_running and not self._is_closed
 
+    def _has_open_peer(self) -> bool:
+        return self._other is not None and self._other._is_open()
+
     def _finish(self, error: Exception | None) -> None:
         if not self._is_closed and self._protocol is not None:
             self._node.loop.call_soon(self._protocol.connection_lost, error)
@@ -171,7 +177,7 @@ class Stream(asyncio.Transport):
 
     # ---- Receiving ----
 
-    def _on_segment(self, number: int, network: Network, segment: _Segment) -> None:
+    def _on_segment(self, number: int, network: Network, segment: Segment) -> None:
         if segment.has_arrived:
             return
         if network is not self._network:
@@ -207,7 +213,7 @@ class Stream(asyncio.Transport):
             self._node.loop.call_soon(self._deliver_eof)
         self._schedule_delivery()
 
-    def _take_segments(self) -> _Segment:
+    def _take_segments(self) -> Segment:
         """Returns the next one, with the data of those that are waiting behind it."""
         data = b""
         while True:
@@ -276,21 +282,23 @@ class Stream(asyncio.Transport):
                 raise RuntimeError("Cannot call write() after write_eof()")
             self._segment_for(decode(data)).data += data
 
-    def _segment_for(self, fields: Fields | None) -> _Segment:
+    def _segment_for(self, fields: Fields | None) -> Segment:
         """A message shares a packet with its header and trailer, which are often separate writes."""
         segment = self._last_segment
         if segment and self._node.is_last_output(segment) and not (fields and segment.fields):
             segment.fields = segment.fields or fields
             return segment
-        assert self._other, "only a connected stream is written to"
-        segment = _Segment(self._node.id, self._peer, fields, partial(self._other._on_segment, self._sent))
-        self._last_segment = segment
+        segment = self._last_segment = self._new_segment(fields)
         self._sent += 1
         self._network.send_reliably(segment)
         return segment
 
+    def _new_segment(self, fields: Fields | None) -> Segment:
+        assert self._other, "only a connected stream is written to"
+        return Segment(self._node.id, self._peer, fields, partial(self._other._on_segment, self._sent))
+
     def write_eof(self) -> None:
-        if not self._has_sent_eof and not self._is_closed and self._other and self._other._is_open():
+        if not self._has_sent_eof and not self._is_closed and self._has_open_peer():
             segment = self._segment_for(None)
             segment.is_last = True
             if not segment.data:
