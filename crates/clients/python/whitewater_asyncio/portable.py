@@ -19,7 +19,7 @@ from whitewater import Entry, _encode
 from .disk import Changes, Disk
 from .messages import Packet
 from .node import AsyncioNode, Run
-from .state import History, Persistent, State, View, common_prefix
+from .state import History, Persistent, State, View, common_prefix, name_of
 from .wire import Wire, WireCalls, WireLoop
 
 _ATTEMPT_DIGITS = 6
@@ -106,13 +106,15 @@ class PortableNode(AsyncioNode):
         self._history = PortableHistory(attempt=start["luck"] + start["now"])
         self.run = Run(self._history, processes=AsyncioNode.run.processes)
         self._promises = Promises()
+        self._highest_term_heard = 0
         self._known: dict[int, int] = {}
         """How many committed entries each peer last said that it had on its disk."""
         super().__init__(start)
         if self.kept:
-            history, self._history.has_bootstrap_entry, promises = json.loads(self.kept)
+            history, self._history.has_bootstrap_entry, promises, self._highest_term_heard = json.loads(self.kept)
             self._history.learn(*history)
             self._promises = Promises(*promises)
+        self._highest_term_on_disk = max(self.term, self._highest_term_heard)
 
     @property
     def _wire(self) -> Wire:
@@ -138,6 +140,7 @@ class PortableNode(AsyncioNode):
         if packet := self._wire.unpack(sender, message):
             self._history.learn(*message["history"])
             self._known[sender] = message["known"]
+            self._highest_term_heard = max(self._highest_term_heard, packet.sender_term, packet.term)
             self.arrivals.receive(packet)
 
     def _report(self) -> None:
@@ -163,8 +166,8 @@ class PortableNode(AsyncioNode):
         return PortableDisk(folder, self.stored_values)
 
     def _text_to_keep(self) -> str:
-        history = self._history
-        return _encode([history.export(self._durable_commits()), history.has_bootstrap_entry, astuple(self._promises)])
+        history = self._history.export(self._durable_commits())
+        return _encode([history, self._history.has_bootstrap_entry, astuple(self._promises), self._highest_term_heard])
 
     def _save(self, position: int, state: Persistent | None = None) -> None:
         values, save_count = self.disk.changed_values(), self.save_count
@@ -175,9 +178,20 @@ class PortableNode(AsyncioNode):
             effects += [{"keep": self._text_to_keep()}, {"write": {}}, "sync"]
         self._effects[position:position] = map(_encode, effects)
 
+    def _recover(self, *, is_due: bool) -> None:
+        names = self._history.candidates.copy()
+        super()._recover(is_due=is_due)
+        if self._is_recovering:
+            self._history.candidates = names  # A misread disk must not teach the other nodes a wrong name.
+
     def _finish_recovery(self, state: State, loaded: View) -> None:
-        """Fails at once if the node has lost what it promised, without waiting for a run in which that does harm."""
+        """Fails at once for a state that no correct Raft recovers, without waiting for a run in which it does harm."""
         promises, saved = self._promises, self.view.log
+        if loaded.term > self._highest_term_on_disk and self._is_vote_for_another(state.voted_for):
+            raise AssertionError(
+                f"after a restart, (term, vote) is {loaded.term, state.voted_for}, but was {self.term, self.vote} at "
+                f"the last write, and the node had not heard of term {loaded.term}"
+            )
         # The Raft may have written a later term, and truncated its log for it, ahead of its memory.
         if promises.term == self.term and (loaded.term == self.term or loaded.role != "follower"):
             if loaded.term == self.term and promises.vote and promises.vote == self.vote != loaded.vote:
@@ -192,3 +206,10 @@ class PortableNode(AsyncioNode):
                     f"{saved[same][:2]}"
                 )
         super()._finish_recovery(state, loaded)
+
+    def _is_vote_for_another(self, voted_for: object) -> bool:
+        candidates, name = self._history.candidates, name_of(voted_for)
+        if name in candidates:
+            return candidates[name] not in (None, self.id)
+        # A new name may be this node's own, if it has saved its first campaign ahead of its memory.
+        return voted_for is not None and self.id in candidates.values()

@@ -150,7 +150,7 @@ class View:
 
     def _identify(self, voted_for: object) -> int | None:
         """Learns the Raft's names for its nodes: a name first appears when its owner votes for itself."""
-        name = " ".join(_WORD.findall(str(voted_for)))  # An encoding may turn a tuple into a list.
+        name = name_of(voted_for)
         candidate = self.last_candidate.get(self.term) if self.role == "follower" else self.node
         if candidate or self.term == 0:
             self.history.candidates.setdefault(name, candidate if self.term else None)
@@ -188,6 +188,11 @@ class View:
         if len(commands) > 1:
             raise AdapterError(f"inspect(): the entry {raw!r:.80} has several commands; turn batching off")
         return Entry(raw[0] if is_pair else _term_of(raw), commands[0] if commands else None)
+
+
+def name_of(voted_for: object) -> str:
+    """An encoding may turn a tuple into a list."""
+    return " ".join(_WORD.findall(str(voted_for)))
 
 
 def _entries_of(log: Iterable[Any]) -> list[Any]:
