@@ -15,6 +15,7 @@ SCENARIO = {
     "version": 1, "name": "programs", "nodes": 2, "run_for": "5s", "settle": False,
     "timeline": [{"at": "4s", "do": {"kill": {"node": "n2"}}, "for": "100ms"}],
 }
+UPGRADE = {**SCENARIO, "old_nodes": "n2", "timeline": [{"at": "4s", "do": {"upgrade": {"node": "n2"}}}]}
 # The outcomes of these depend on timing. Those of the others must be equal.
 RACES = {"thread_against_timer", "messages_merge", "peer_exits", "cancelled_save_lands_after_a_later_one"}
 
@@ -32,10 +33,17 @@ class Differential(unittest.TestCase):
             subprocess.run([sys.executable, PROGRAMS, "real"], capture_output=True, text=True, check=True).stdout
             for _ in range(2)
         ))
+        self.compare(real, SCENARIO)
+        with self.subTest("the peer is in the process of another release"):
+            self.compare(real, UPGRADE)
+
+    def compare(self, real, scenario):
         with tempfile.TemporaryDirectory() as folder:
-            Path(folder, "a.json").write_text(json.dumps(SCENARIO))
+            Path(folder, "a.json").write_text(json.dumps(scenario))
             program = shlex.join([sys.executable, PROGRAMS, "kit", f"{folder}/outcomes"])
             command = [os.environ["WHITEWATER"], "run", "a.json", "--seeds", "20", "-j", "1", "--program", program]
+            if "old_nodes" in scenario:
+                command += ["--old-program", program]
             result = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
             self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
             simulated = outcomes(Path(folder, "outcomes").read_text())

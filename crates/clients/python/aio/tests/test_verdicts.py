@@ -15,15 +15,19 @@ SMALL = "test -v -k small --budget 30000"
 SEARCH = "fuzz suite/small --seeds 1..20 --no-shrink --fail-fast"
 
 
-def command(arguments, *variant):
-    program = shlex.join([sys.executable, str(Path(__file__).with_name("variants.py")), *variant])
+def program(*variant):
+    return shlex.join([sys.executable, str(Path(__file__).with_name("variants.py")), *variant])
+
+
+def command(arguments, *variant, old=None):
     threads = [] if arguments.startswith("replay") else ["-j", "1"]
-    return [os.environ["WHITEWATER"], *arguments.split(), *threads, "--program", program]
+    releases = ["--old-program", program(old)] if old else []
+    return [os.environ["WHITEWATER"], *arguments.split(), *threads, "--program", program(*variant), *releases]
 
 
 class Verdicts(unittest.TestCase):
-    def whitewater(self, arguments, code, *variant):
-        argv = command(arguments, *variant)
+    def whitewater(self, arguments, code, *variant, old=None):
+        argv = command(arguments, *variant, old=old)
         with tempfile.TemporaryDirectory() as folder:
             result = subprocess.run(argv, cwd=folder, capture_output=True, text=True, check=False)
         self.assertEqual(result.returncode, code, result.stdout + result.stderr)
@@ -42,6 +46,28 @@ class Verdicts(unittest.TestCase):
         for name in ("SendsAfterSaving", "SavesInSeveralCalls", "SavesBeforeChanging"):
             with self.subTest(name):
                 self.whitewater(f"run suite/small --seeds 1..{6 if BRIEF else 40}", 0, name)
+
+    def test_upgrade_to_the_same_release_passes(self):
+        for name in ("Streams", "Connections", "EncodedCalls", "Sqlite", "HidesCompacted"):
+            with self.subTest(name):
+                self.whitewater(f"run suite/upgrade-rolling --seeds {1 if BRIEF else 3} --twice", 0, name, old=name)
+
+    def test_file_that_an_upgrade_has_renamed_stays_renamed(self):
+        self.whitewater("run suite/upgrade-rolling --seeds 3", 0, "MigratesFile", old="Files")
+
+    def test_misread_disk_fails_at_the_start(self):
+        for name, expected in {
+            "SwapsTermAndVote": r"\(term, vote",
+            "MovesVote": "voted_for is None",
+            "StoresLogLength": "entry 1 is missing",
+        }.items():
+            with self.subTest(name):
+                output = self.whitewater("run suite/upgrade-full-stop --seed 1", 1, name, old="Check")
+                self.assertRegex(output, f"AssertionError: after a restart, {expected}")
+
+    def test_objects_cannot_reach_another_release(self):
+        output = self.whitewater("run suite/upgrade-rolling --seed 1", 1, "Calls", old="Calls")
+        self.assertIn("AdapterError: call() and send() cannot take a dict", output)
 
     def test_filter_for_one_kind_does_not_block_a_stream(self):
         self.whitewater("run suite/liveness --seed 1", 0, "Streams")

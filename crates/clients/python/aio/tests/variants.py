@@ -145,6 +145,16 @@ class Files(Variant):
         os.replace("new", "data/state")
 
 
+class MigratesFile(Files):
+    """Renames the file of `Files`, and would lose its later writes if that file came back."""
+
+    async def open_storage(self):
+        path = Path("state.v2")
+        if os.path.exists("data/state"):
+            os.replace("data/state", path)
+        return Saved(path.read_text() if path.exists() else "{}", path.write_text)
+
+
 class Sqlite(Variant):
     async def open_storage(self):
         db = sqlite3.connect("raft.db", isolation_level=None)
@@ -174,6 +184,17 @@ class FromZero(Variant):
         log = [{"term": term, "data": {"value": command}} for term, command in raft.log[count + 1 :]]
         vote = -1 if raft.voted_for is None else raft.voted_for - 1
         return State(raft.term, raft.role.upper(), vote, log, commit, commit, first_index=0, snapshot_index=count - 1)
+
+
+class HidesCompacted(Variant):
+    """Compacts all that it commits. As with a snapshot, the kit never sees those entries on a node that was behind."""
+
+    def raft_apply(self, command):
+        pass
+
+    def inspect(self):
+        raft, commit = self.raft, self.raft.commit_index
+        return State(raft.term, raft.role, raft.voted_for, raft.log[commit + 1 :], commit, commit, snapshot_index=commit)
 
 
 class Globals(Check):
@@ -212,6 +233,43 @@ class ForgetsLog(Variant):
     async def open_storage(self):
         self.storage.pop("entry 1", None)
         return self.storage
+
+
+class SwapsTermAndVote(Variant):
+    """This and the next two are releases that read their own disks, but not those of `Check`."""
+
+    async def open_storage(self):
+        vote, term = self.storage.get("vote", (None, 0))
+        self.loaded = term or 0, vote
+        return self.storage
+
+    def raft_set_vote(self, term, vote):
+        self.raft.term, self.raft.voted_for = term, vote
+        self.storage["vote"] = vote, term
+
+    async def raft_listen(self, address):
+        self.raft.term, self.raft.voted_for = self.loaded
+        await Raft.listen(self.raft, address)
+
+
+class MovesVote(SwapsTermAndVote):
+    async def open_storage(self):
+        self.loaded = self.storage.get("vote", [0])[0], self.storage.get("voted_for")
+        return self.storage
+
+    def raft_set_vote(self, term, vote):
+        Raft.set_vote(self.raft, term, vote)
+        self.storage["voted_for"] = vote
+
+
+class StoresLogLength(Variant):
+    def raft_replace_from(self, index, entries):
+        Raft.replace_from(self.raft, index, entries)
+        self.storage["length"] = len(self.raft.log)
+
+    async def raft_listen(self, address):
+        del self.raft.log[self.storage.get("length", 1) :]
+        await Raft.listen(self.raft, address)
 
 
 class SavesAfterSending(Variant):
