@@ -33,7 +33,7 @@ type Config struct {
 	// ReusesIDs is true if an empty node may take the ID of a removed one as soon as the removal is committed.
 	ReusesIDs bool
 	// MessageReferences enables Effects.Share, and makes SendRPC send a handle, which is faster. `explore` then does
-	// not compare messages by content.
+	// not compare messages by content. Neither applies to a run with Start.Portable.
 	MessageReferences bool
 	// ChangeSteps is true if the nodes change one member at a time, as Effects.ChangeStep tells them. Whitewater
 	// repeats a request until the configuration is reached.
@@ -149,6 +149,7 @@ func (c *Config) declare(hello *line) {
 	}
 	if c.MessageReferences {
 		hello.truth("message_references", true)
+		hello.truth("portable", true)
 	}
 	if c.ChangeSteps {
 		hello.truth("change_steps", true)

@@ -109,6 +109,9 @@ type Start struct {
 	ElectionTimeout [2]time.Duration
 	// RealTime is true if a program with Config.OwnTimeout must not scale the node's clock.
 	RealTime bool
+	// Portable is true in a test of upgrades. The node's peers and its next start may then be in another build of the
+	// program, so no message or stored value may refer to this one's memory. Handles from Effects.Capture stay valid.
+	Portable bool
 	// Luck is the node's random seed, unchanged by restarts. Use no other randomness.
 	Luck    uint64
 	Options map[string]uint64

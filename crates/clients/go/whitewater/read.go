@@ -108,6 +108,8 @@ func (r *reader) setting(start *Start, name []byte) {
 		r.more(']')
 	case "real_time":
 		start.RealTime = r.skip()[0] == 't'
+	case "portable":
+		start.Portable = r.skip()[0] == 't'
 	case "luck":
 		start.Luck = r.number()
 	case "options":

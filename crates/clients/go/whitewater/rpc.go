@@ -30,7 +30,7 @@ func (e *Effects) SendRPC(to int, rpc RPC) {
 		To: to, Kind: rpc.Kind, Term: rpc.Term, Granted: rpc.Granted, Acknowledged: rpc.MatchIndex,
 		PrevLogIndex: rpc.PrevIndex, Entries: len(rpc.Entries), CommitIndex: rpc.CommitIndex,
 	})
-	if e.config == nil || !e.config.MessageReferences || !e.pack(&rpc, out) {
+	if e.config == nil || !e.config.MessageReferences || e.run.isPortable || !e.pack(&rpc, out) {
 		out.rpc(&rpc)
 	}
 	out.raw("}}")

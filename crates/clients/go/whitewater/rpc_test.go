@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"math/rand"
 	"reflect"
+	"strings"
 	"testing"
 )
 
@@ -119,6 +120,13 @@ func TestForeignReferencesAreExplained(t *testing.T) {
 	}
 	expectPanic(t, s.step(func(*Effects) { ParseRPC([]byte(`"000000"`)) }), "call Effects.ReceiveRPC")
 	expectPanic(t, newSession(Config{}).step(func(do *Effects) { do.Share(1) }), "needs Config.MessageReferences")
+}
+
+func TestPortableRunsHaveNoHandles(t *testing.T) {
+	s, rpc := newSession(Config{MessageReferences: true}), RPC{Kind: AppendEntries, Entries: []Entry{{Term: 1}}}
+	s.send(strings.Replace(firstStart, `"node"`, `"portable":true,"node"`, 1))
+	s.step(func(do *Effects) { expect(t, jsonOf(ParseRPC(sendRPC(do, rpc))), jsonOf(rpc)) })
+	expectPanic(t, s.step(func(do *Effects) { do.Share(1) }), "AdapterError: ")
 }
 
 func TestSharedValuesLastForOneRunOfOneSlot(t *testing.T) {

@@ -45,6 +45,8 @@ type run struct {
 	// shared and sent are what messages refer to.
 	shared []any
 	sent   []sentLog
+	// isPortable is Start.Portable.
+	isPortable bool
 }
 
 // reset discards a run. Its buffers are reused, because fresh memory is not in the processor's cache.
@@ -233,6 +235,7 @@ func (c *cluster) start() {
 	start := &c.event.start
 	c.event.stored.complete(start, c.config.IndexOffset)
 	run := c.effects.run
+	run.isPortable = start.Portable
 	for len(run.nodes) <= c.event.node || len(run.nodes) <= start.Voters {
 		run.nodes = append(run.nodes, make([]process, start.Voters+1)...)
 	}

@@ -294,7 +294,7 @@ func TestHelloListsWhatIsUntested(t *testing.T) {
 func TestHelloDeclaresAdapterFeatures(t *testing.T) {
 	s := newSession(Config{MessageReferences: true, ChangeSteps: true, UnsupportedChanges: []Change{Demote, ReuseID}, TimeScale: 20})
 	_, got, _ := strings.Cut(s.send(`{"hello":{"protocol":1}}`), `"leases":false,`)
-	expect(t, got, `"message_references":true,"change_steps":true,"unsupported_changes":["demote","reuse_id"],"time_scale":20}`)
+	expect(t, got, `"message_references":true,"portable":true,"change_steps":true,"unsupported_changes":["demote","reuse_id"],"time_scale":20}`)
 }
 
 func TestPanicKeepsEarlierResponsesOfItsBatch(t *testing.T) {
