@@ -47,6 +47,7 @@ pub const GO_CLIENT: &[(&str, &str)] = embed! { "go/":
     "whitewater/tasks.go",
     "whitewater/write.go",
     "whitewater/goroutines/measure.go",
+    "whitewater/goroutines/portable.go",
     "whitewater/goroutines/process.go",
     "whitewater/goroutines/rpc.go",
     "whitewater/goroutines/run.go",

@@ -33,7 +33,10 @@ type Process struct {
 	offset, rate, wakeAt time.Duration
 	// nextTimer is the time of the earliest timer, or 0. MinWakeInterval keeps wakeAt from preceding nextWake.
 	nextTimer, nextWake time.Duration
+	// sent counts requests and replies.
+	sent int
 	storage
+	connections
 }
 
 const (
@@ -55,7 +58,12 @@ func (c *cluster) restart(start ww.Start, do *ww.Effects) *Process {
 	if own, scenario := c.config.MaxElectionTimeout, start.ElectionTimeout[1]; own > 0 && scenario > 0 && !start.RealTime {
 		p.rate = (own*normalRate + scenario - 1) / scenario
 	}
-	p.scheduler = newScheduler(start.Luck^p.restarts<<40, p.recordPanic)
+	seed := start.Luck ^ p.restarts<<40
+	if p.startedAt = do.Now(); start.Portable {
+		// The other release has hosted an unknown number of the node's starts.
+		seed = start.Luck ^ uint64(p.startedAt)<<8
+	}
+	p.scheduler = newScheduler(seed, p.recordPanic)
 	if c.config.LargeStacks {
 		p.scheduler.SetStackSize(16 << 10)
 	}
@@ -97,8 +105,8 @@ func (p *Process) BeforeLock(address, size uintptr, f func()) {
 // skipToElection holds the node's messages while its timers fire, until it sends something.
 func (p *Process) skipToElection() {
 	p.catchUp()
-	limit, sent := p.now()+2*p.MaxElectionTimeout(), len(p.cluster.packets)
-	for p.nextTimer != 0 && p.nextTimer <= limit && len(p.cluster.packets) == sent {
+	limit, sent := p.now()+2*p.MaxElectionTimeout(), p.sent
+	for p.nextTimer != 0 && p.nextTimer <= limit && p.sent == sent {
 		if p.nextTimer > p.now() {
 			p.AdvanceClock(p.nextTimer - p.now())
 		}

@@ -15,6 +15,8 @@ type Call struct {
 	// stream is nil for an independent RPC. sequence is the position in it.
 	stream   *Stream
 	sequence int
+	// id is set only in a portable run.
+	id callID
 }
 
 // packet is a request or a reply.
@@ -23,7 +25,10 @@ type packet struct {
 	value              any
 	isReply, delivered bool
 	kind               ww.Kind
+	from, to           int
 }
+
+const foreignMessage = "received a message from Do.Send; use Process.Call or Process.Go"
 
 // Call sends a request to description.To and blocks until the reply arrives. It returns nil after the timeout.
 // Requests and replies are not copied: neither side may modify them, or anything that they point to.
@@ -71,6 +76,8 @@ type Stream struct {
 	to, sent, served int
 	// arrived has the requests that are waiting for an earlier one, by sequence number.
 	arrived map[int]*packet
+	// firstCall identifies the stream in a portable run, where each end has a Stream of its own.
+	firstCall int
 }
 
 // Dial opens a stream. It sends nothing, and the stream need not be closed.
@@ -81,13 +88,13 @@ func (p *Process) Dial(to int) *Stream {
 // Go sends a request on the stream without waiting.
 func (s *Stream) Go(description ww.Message, request any) *Call {
 	description.To = s.to
-	call := s.caller.Go(description, request)
-	call.stream, call.sequence = s, s.sent
+	call := &Call{caller: s.caller, done: make(chan struct{}), stream: s, sequence: s.sent}
+	s.caller.send(description, &packet{call: call, value: request})
 	s.sent++
 	return call
 }
 
-func (s *Stream) receive(p *Process, request *packet) {
+func (s *Stream) receive(p *Process, from int, request *packet) {
 	if s.peer == nil {
 		s.peer = p
 	}
@@ -98,15 +105,20 @@ func (s *Stream) receive(p *Process, request *packet) {
 	// While a handler blocks, its slot is empty, so no other goroutine enters the loop.
 	for next := s.arrived[s.served]; next != nil; next = s.arrived[s.served] {
 		delete(s.arrived, s.served)
-		p.serve(s.caller.Start.Node, next)
+		p.serve(from, next)
 		s.served++
 	}
 }
 
 func (p *Process) send(description ww.Message, out *packet) {
-	description.Body = strconv.AppendInt(nil, int64(len(p.cluster.packets)), 10)
-	out.kind = description.Kind
-	p.cluster.packets = append(p.cluster.packets, out)
+	out.kind, out.from, out.to = description.Kind, p.Start.Node, description.To
+	if p.Start.Portable {
+		description.Body = p.seal(out)
+	} else {
+		description.Body = strconv.AppendInt(nil, int64(len(p.cluster.packets)), 10)
+		p.cluster.packets = append(p.cluster.packets, out)
+	}
+	p.sent++
 	p.Do.Send(description)
 }
 
@@ -114,7 +126,7 @@ func (p *Process) send(description ww.Message, out *packet) {
 func (c *cluster) packet(body []byte) *packet {
 	index, err := strconv.Atoi(string(body))
 	if err != nil || index < 0 || index >= len(c.packets) {
-		panic("received a message from Do.Send; use Process.Call or Process.Go")
+		panic(foreignMessage)
 	}
 	return c.packets[index]
 }
@@ -131,7 +143,7 @@ func (p *Process) receive(from int, in *packet) {
 		}
 	case duplicate && (call.stream != nil || p.cluster.config.DropDuplicates):
 	case call.stream != nil:
-		call.stream.receive(p, in)
+		call.stream.receive(p, from, in)
 	default:
 		p.serve(from, in)
 		if p.cluster.config.DropDuplicates {

@@ -49,7 +49,10 @@ type Config struct {
 	Program ww.Program
 	// Client's ElectionTimer and Snapshots are set by Run.
 	Client ww.Config
-	// DropDuplicates serves a request at most once, like RPC over TCP.
+	// Codec is needed only to test upgrades.
+	Codec Codec
+	// DropDuplicates serves a request at most once, like RPC over TCP. In a test of upgrades, a node that has restarted
+	// may serve it again.
 	DropDuplicates bool
 	// MaxElectionTimeout is for a Raft whose timeouts are constants. If it is set, a built-in scenario runs the
 	// clocks at a rate that makes it equal to the scenario's max election timeout.
@@ -90,7 +93,7 @@ var newScheduler func(seed uint64, onPanic func(any)) scheduler
 type cluster struct {
 	config    Config
 	processes map[int]*Process
-	// packets stay in this program. The simulated network carries their indexes.
+	// packets stay in this program. The simulated network carries their indexes, except in a portable run.
 	packets []*packet
 }
 
@@ -195,7 +198,12 @@ func (n node) Timer(timer ww.Timer, _ *ww.Effects) {
 }
 
 func (n node) Message(from int, body []byte, _ *ww.Effects) {
-	in := n.cluster.packet(body)
+	var in *packet
+	if !n.Start.Portable {
+		in = n.cluster.packet(body)
+	} else if in = n.unseal(body); in == nil {
+		return
+	}
 	receive := func() { n.receive(from, in) }
 	// A step that receives a PreVote must change nothing, but any step fires the timers that are overdue, as
 	// after a pause. So the request waits for the next step, which is at the latest that of wakeTimer.
