@@ -17,7 +17,7 @@ import (
 
 // Server adapts one node. Every call gets its own goroutine and, except for State, may block.
 //
-// A Server may also implement Elector, Transferrer, Changer, Snapshotter, and whitewater's Tracker,
+// A Server may also implement Elector, Transferrer, Changer, Snapshotter, Rehearser, and whitewater's Tracker,
 // QuorumChecker, LeaseHolder and StackReporter. The last four may only read fields.
 type Server interface {
 	// Serve handles an RPC, and returns the reply with its description for the checks. A nil reply is not sent.
@@ -155,7 +155,11 @@ func Run[S Server](config Config, boot func(*Process) S) {
 	_, program.Transfer = any(zero).(Transferrer)
 	_, client.Snapshots = any(zero).(Snapshotter)
 	program.Start = func(start ww.Start, do *ww.Effects) ww.Node {
-		p := clusters[do.Slot()].restart(start, do)
+		c := clusters[do.Slot()]
+		if _, ok := any(zero).(Rehearser); ok && start.Portable && len(c.processes) == 0 {
+			rehearse(config, start, launch)
+		}
+		p := c.restart(start, do)
 		p.recoverStorage(do.StoredValues(), do.RetainedEntries())
 		launch(p)
 		if _, ok := any(zero).(ww.Tracker); ok {

@@ -70,7 +70,10 @@ func (a *applier) receive(message reflect.Value) {
 		// Entries may be in flight when CondInstallSnapshot replaces them. The tester of 2021 ignores those.
 		if index := int(field("CommandIndex").Int()); a.installed == 0 || index > a.installed {
 			command := field("Command").Interface()
-			a.started.check(command, index)
+			// In a portable run, the call that has promised this index may have been in another process.
+			if !a.server.Start.Portable {
+				a.started.check(command, index)
+			}
 			a.server.Deliver(index, command)
 		}
 	}

@@ -58,15 +58,11 @@ func Call(end any, method string, args, reply any) bool {
 	if !ok {
 		panic("Call on a copy of a ClientEnd; use the pointers that Make received")
 	}
-	return link.from.Send(link.to, route{}, method, args, reply).Wait(nil, rpcTimeout*link.from.MaxElectionTimeout()) == nil
+	return link.from.Send(link.to, kit.Route{}, method, args, reply).Wait(nil, rpcTimeout*link.from.MaxElectionTimeout()) == nil
 }
 
-// route leads to the Raft, which the tester registers under the name of its type.
-type route struct{}
-
-func (route) IsJSON() bool { return false }
-
-func (route) Receiver(peer *kit.Server, service, method string) (any, error) {
+// findReceiver returns the Raft, which the tester registers under the name of its type.
+func findReceiver(peer *kit.Server, _ kit.Route, service, method string) (any, error) {
 	if service != "Raft" {
 		panic(fmt.Sprintf("there is no method %s.%s(args, *reply); pass Call a name that starts with Raft", service, method))
 	}

@@ -56,6 +56,7 @@ func Run[R Raft, End, Persister, Message, Made any](
 	var started submissions
 	config := kit.Config{
 		Program:             ww.Program{Name: "lab-raft", Version: "0.1"},
+		Receiver:            findReceiver,
 		CheckHandler:        checkHandler,
 		DropsFailedRequests: true,
 		NewRun: func() {

@@ -97,7 +97,8 @@ func Run[R any](spec Spec[R]) {
 			"data races, your state machine, and snapshots",
 			"the Raft's own replies; they are checked only where Submit calls Acknowledge",
 		},
-		NewRun: func() { nodes, listeners, hasSynced = map[int]*Node{}, map[string]int{}, false },
+		Receiver: findReceiver,
+		NewRun:   func() { nodes, listeners, hasSynced = map[int]*Node{}, map[string]int{}, false },
 		BeforeStep: func(node int) {
 			if node != running {
 				running = node

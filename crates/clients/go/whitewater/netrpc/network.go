@@ -85,7 +85,7 @@ type connection struct {
 }
 
 func (c *connection) SetProtocol(httpPath string, isJSON bool) {
-	c.route = endpoint{portOf(c.address), httpPath, isJSON}
+	c.route = kit.Route{Port: portOf(c.address), HTTPPath: httpPath, IsJSON: isJSON}
 }
 
 func (c *connection) SetDeadline(deadline time.Time) error {

@@ -14,7 +14,6 @@ import (
 	"runtime"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"whitewater/internal/kit"
@@ -25,12 +24,6 @@ const handshakeOption = "handshakes"
 
 // startTimeouts counts the election timeouts that a node may take to set up its server.
 const startTimeouts = 10
-
-// endpoint is what a client has dialled. httpPath is empty for a plain connection.
-type endpoint struct {
-	port, httpPath string
-	isJSON         bool
-}
 
 type service struct {
 	server    *rpc.Server
@@ -58,13 +51,13 @@ type servers struct {
 
 	handshaking sync.Mutex
 	accepted    chan acceptance
-	reached     map[endpoint]*rpc.Server
+	reached     map[kit.Route]*rpc.Server
 }
 
 func newServers() *servers {
 	return &servers{
 		began: time.Now(), backlogs: map[string]chan net.Conn{}, mux: http.NewServeMux(),
-		accepted: make(chan acceptance, 1), reached: map[endpoint]*rpc.Server{},
+		accepted: make(chan acceptance, 1), reached: map[kit.Route]*rpc.Server{},
 	}
 }
 
@@ -128,19 +121,19 @@ func (s *servers) accept(server *rpc.Server, codec rpc.ServerCodec) {
 	}
 }
 
-// Receiver runs on the node that is called.
-func (e endpoint) Receiver(process *kit.Server, serviceName, method string) (any, error) {
+// findReceiver runs on the node that is called.
+func findReceiver(process *kit.Server, e kit.Route, serviceName, method string) (any, error) {
 	s, limit := current().servers, startTimeouts*process.MaxElectionTimeout()
 	isStarting := time.Since(s.began) < limit
 	var server *rpc.Server
-	switch isListening := s.backlogs[e.port] != nil; {
+	switch isListening := s.backlogs[e.Port] != nil; {
 	case process.Option(handshakeOption, 1) == 0, !isListening && s.isServedByTest:
 	case isListening:
 		server = s.reach(e, limit)
 	case isStarting:
-		return nil, kit.ConnectionError{Err: syscall.ECONNREFUSED}
+		return nil, kit.ErrRefused
 	default:
-		panic(fmt.Sprintf("a peer dials port %s, but this node does not listen there; call net.Listen in Start", e.port))
+		panic(fmt.Sprintf("a peer dials port %s, but this node does not listen there; call net.Listen in Start", e.Port))
 	}
 	isKnown := false
 	for _, found := range s.servicesOf(server) {
@@ -148,16 +141,15 @@ func (e endpoint) Receiver(process *kit.Server, serviceName, method string) (any
 			return found.receiver, nil
 		}
 	}
-	// A goroutine may register the service shortly after the start.
-	if !isKnown && time.Since(s.began) < 2*process.MaxElectionTimeout() {
+	// A goroutine may register the service shortly after the start, and another release may call what this one lacks.
+	if !isKnown && (process.Start.Portable || time.Since(s.began) < 2*process.MaxElectionTimeout()) {
 		return nil, errors.New("rpc: can't find service " + serviceName + "." + method)
+	} else if process.Start.Portable {
+		return nil, errors.New("rpc: can't find method " + serviceName + "." + method)
 	}
 	panic(fmt.Sprintf("net/rpc serves no method %s.%s; check the name passed to Call, that the node registers its "+
 		"service, and that the method has the form (args, *reply) error with exported types", serviceName, method))
 }
-
-// IsJSON implements kit.Route.
-func (e endpoint) IsJSON() bool { return e.isJSON }
 
 // servicesOf returns all services for a server that has none, which a package variable has kept from another node.
 func (s *servers) servicesOf(server *rpc.Server) []service {
@@ -176,7 +168,7 @@ func (s *servers) servicesOf(server *rpc.Server) []service {
 	return own
 }
 
-func (s *servers) reach(e endpoint, limit time.Duration) *rpc.Server {
+func (s *servers) reach(e kit.Route, limit time.Duration) *rpc.Server {
 	if s.reached[e] == nil {
 		s.handshaking.Lock()
 		defer s.handshaking.Unlock()
@@ -188,28 +180,28 @@ func (s *servers) reach(e endpoint, limit time.Duration) *rpc.Server {
 }
 
 // handshake gives the Raft's own server a connection, and returns where that ends up. Calls then skip these layers.
-func (s *servers) handshake(e endpoint, limit time.Duration) *rpc.Server {
+func (s *servers) handshake(e kit.Route, limit time.Duration) *rpc.Server {
 	fail := func(format string, arguments ...any) {
-		panic(fmt.Sprintf("a peer dials port %s, but ", e.port) + fmt.Sprintf(format, arguments...))
+		panic(fmt.Sprintf("a peer dials port %s, but ", e.Port) + fmt.Sprintf(format, arguments...))
 	}
 	client, connection := net.Pipe()
 	defer client.Close()
 	timeout := time.NewTimer(limit)
 	defer timeout.Stop()
 	select {
-	case s.backlogs[e.port] <- connection:
+	case s.backlogs[e.Port] <- connection:
 	case <-timeout.C:
 		fail("this node does not call Accept on its listener")
 	}
-	if e.httpPath != "" {
+	if e.HTTPPath != "" {
 		_ = client.SetDeadline(time.Now().Add(limit))
 		// An error shows in the response.
-		_, _ = io.WriteString(client, "CONNECT "+e.httpPath+" HTTP/1.0\n\n")
+		_, _ = io.WriteString(client, "CONNECT "+e.HTTPPath+" HTTP/1.0\n\n")
 		response, err := http.ReadResponse(bufio.NewReader(client), &http.Request{Method: http.MethodConnect})
 		if err != nil {
 			fail("this node does not answer DialHTTP; serve the listener with http.Serve, or use rpc.Dial")
 		} else if response.StatusCode != http.StatusOK {
-			fail("this node answers DialHTTP with %q; call rpc.HandleHTTP for the path %s", response.Status, e.httpPath)
+			fail("this node answers DialHTTP with %q; call rpc.HandleHTTP for the path %s", response.Status, e.HTTPPath)
 		}
 	}
 	var found acceptance
@@ -218,7 +210,7 @@ func (s *servers) handshake(e endpoint, limit time.Duration) *rpc.Server {
 	case <-timeout.C:
 		fail("this node does not pass the connection to ServeConn; if it serves HTTP, use rpc.DialHTTP")
 	}
-	if e.isJSON && found.codec == "*rpc.gobServerCodec" || !e.isJSON && found.codec == "*jsonrpc.serverCodec" {
+	if e.IsJSON && found.codec == "*rpc.gobServerCodec" || !e.IsJSON && found.codec == "*jsonrpc.serverCodec" {
 		fail("only one side of the connection uses jsonrpc")
 	}
 	return found.server

@@ -2,7 +2,14 @@
 
 package netrpc
 
-import "sort"
+import (
+	"path/filepath"
+	"sort"
+	"strconv"
+	"strings"
+
+	"whitewater/internal/kit"
+)
 
 // Storage is a durable map. Each change is atomic, and durable when it returns. A crash can separate two changes.
 type Storage struct {
@@ -24,11 +31,46 @@ type contents struct {
 	files *fileChange
 }
 
-func (n *Node) readDisk() any { return contents{n.Storage.last, n.folder.read()} }
+func (n *Node) readDisk() any {
+	disk := contents{n.Storage.last, n.folder.read()}
+	if !n.server.Start.Portable {
+		return disk
+	}
+	// Each name has a kind, and a key or a relative path. That is quoted, because it need not be valid UTF-8.
+	values := kit.Values{}
+	for key, value := range n.Storage.values {
+		values["key "+strconv.Quote(key)] = value
+	}
+	for path, file := range n.folder.files {
+		kind := "file "
+		if file.isFolder {
+			kind = "folder "
+		}
+		values[kind+strconv.Quote(path[len(n.folder.path)+1:])] = string(file.data)
+	}
+	return values
+}
+
+// contentsOf reads what readDisk has returned in a portable run.
+func (n *Node) contentsOf(values kit.Values) (disk contents) {
+	for name, value := range values {
+		kind, quoted, _ := strings.Cut(name, " ")
+		if key, _ := strconv.Unquote(quoted); kind == "key" {
+			disk.last = &change{previous: disk.last, key: key, value: value}
+		} else {
+			path := filepath.Join(n.folder.path, key)
+			disk.files = &fileChange{previous: disk.files, path: path, data: []byte(value), isFolder: kind == "folder"}
+		}
+	}
+	return disk
+}
 
 func (n *Node) recoverDisk() {
 	saved, _ := n.server.Saved()
 	disk, _ := saved.(contents)
+	if values, ok := saved.(kit.Values); ok {
+		disk = n.contentsOf(values)
+	}
 	n.folder.restore(disk.files)
 	n.Storage = &Storage{node: n, values: map[string]string{}, last: disk.last}
 	seen := map[string]bool{}

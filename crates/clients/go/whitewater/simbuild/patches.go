@@ -15,6 +15,8 @@ var (
 	mapsSource string
 	//go:embed overlay/os.go.txt
 	osSource string
+	//go:embed overlay/gob.go.txt
+	gobSource string
 )
 
 const mapsPackage = "internal/runtime/maps/"
@@ -155,6 +157,7 @@ func patchedFiles(src string) (map[string]string, error) {
 		"runtime/sim.go":       runtimeSource,
 		mapsPackage + "sim.go": mapsSource,
 		"os/sim.go":            osSource,
+		"encoding/gob/sim.go":  gobSource,
 		"syscall/sim.go":       "package syscall\n\nvar SimSynced *bool\n",
 		"net/http/sim.go":      "package http\n\nvar SimMux *ServeMux\n\nvar SimHandle func(string, Handler)\n",
 		"net/sim.go":           netSource,

@@ -62,6 +62,8 @@ func (n *numbering) restore(snapshot core.Snapshot) int {
 	if n.indexes == nil {
 		n.indexes = map[int]uint64{}
 	}
-	n.last = snapshotNumbers[snapshot.Data]
+	if n.last = int(snapshot.Index); noOp == "uncounted" {
+		n.last = snapshotNumbers[snapshot.Data]
+	}
 	return n.last
 }

@@ -46,6 +46,8 @@ func (s *Server) startChoices() {
 		s.isOn[c] = s.Option(name, 1) != 0
 		s.generators[c] = s.Start.Luck ^ uint64(s.Do.Now())<<8 ^ uint64(c+1)<<56
 	}
+	// A call may fail early only if its request has not arrived, which a peer in another process cannot tell the caller.
+	s.isOn[earlyFailures] = s.isOn[earlyFailures] && !s.Start.Portable
 }
 
 // draw returns a number below limit, from SplitMix64.

@@ -17,6 +17,11 @@ var (
 	encoder, decoder = gob.NewEncoder(&wire), gob.NewDecoder(&wire)
 )
 
+func resetGobStream() {
+	wire.Reset()
+	encoder, decoder = gob.NewEncoder(&wire), gob.NewDecoder(&wire)
+}
+
 // codec is gob, or the JSON of jsonrpc.
 type codec struct{ isJSON bool }
 
@@ -37,8 +42,7 @@ func (c codec) transfer(from, to any) {
 		err = decoder.Decode(to)
 	}
 	if err != nil {
-		wire.Reset()
-		encoder, decoder = gob.NewEncoder(&wire), gob.NewDecoder(&wire)
+		resetGobStream()
 		panic(fmt.Sprintf("cannot send %T: %v", from, err))
 	}
 }

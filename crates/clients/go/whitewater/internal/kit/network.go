@@ -3,10 +3,12 @@
 package kit
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"reflect"
 	"strings"
+	"syscall"
 	"time"
 
 	ww "whitewater"
@@ -59,17 +61,15 @@ func (m *method) handler(receiver reflect.Type) reflect.Value {
 }
 
 // Route leads from a caller to the handlers of a peer.
-type Route interface {
-	// Receiver runs on the peer, and may block. It returns a value that has the method.
-	Receiver(peer *Server, service, method string) (any, error)
+type Route struct {
+	// HTTPPath is empty for a plain connection.
+	Port, HTTPPath string
 	// IsJSON is false if values are encoded with gob.
-	IsJSON() bool
+	IsJSON bool
 }
 
-// ConnectionError is an error of a Route that the caller gets as it is, and not as a RemoteError.
-type ConnectionError struct{ Err error }
-
-func (e ConnectionError) Error() string { return e.Err.Error() }
+// ErrRefused is the error of Config.Receiver that the caller gets as ECONNREFUSED, and not as a RemoteError.
+var ErrRefused = errors.New("connection refused")
 
 type rpc struct {
 	*method
@@ -80,6 +80,8 @@ type rpc struct {
 	description ww.Message
 	hasArrived  bool
 	hasFailed   bool
+	// encodedArgs is set if the caller may be another build. The types are then unknown until the handler is found.
+	encodedArgs []byte
 }
 
 // Pending is an RPC in flight.
@@ -96,14 +98,18 @@ func (s *Server) Send(to int, route Route, name string, args, reply any) Pending
 	<-s.started
 	s.Flush()
 	m := findMethod(signature{name, reflect.TypeOf(args), reflect.TypeOf(reply)})
-	request := &rpc{method: m, route: route, codec: codec{route.IsJSON()}, caller: s}
+	request := &rpc{method: m, route: route, codec: codec{route.IsJSON}, caller: s}
 	request.args = request.codec.clone(args, m.argsType)
 	request.description = s.describeRequest(&m.layout, request.args)
 	request.description.To = to
 	pending := Pending{server: s, request: request, reply: reply}
 	if to != s.Start.Node {
 		s.reportPosition(request)
-		pending.call = s.Go(request.description, request)
+		var value any = request
+		if s.Start.Portable {
+			value = encodedRequest{name, route, request.description, request.codec.marshal(args)}
+		}
+		pending.call = s.Go(request.description, value)
 	}
 	return pending
 }
@@ -118,11 +124,11 @@ func (p Pending) Wait(cancel <-chan struct{}, timeout time.Duration) error {
 		p.request.hasFailed = true
 		return io.ErrUnexpectedEOF
 	}
-	switch err := result.(type) {
-	case RemoteError:
-		return err
-	case ConnectionError:
-		return err.Err
+	switch result := result.(type) {
+	case failure:
+		return result.err
+	case encodedReply:
+		return p.decodeReply(result)
 	}
 	if p.reply == nil {
 		return nil
@@ -146,8 +152,14 @@ func (p Pending) await(cancel <-chan struct{}, timeout time.Duration) any {
 	return p.call.WaitUnless(cancel, timeout)
 }
 
-// Serve returns a pointer to the reply, a RemoteError or a ConnectionError. It returns nil if the request counts as lost.
+// failure is a result that Wait returns as an error.
+type failure struct{ err error }
+
+// Serve returns a pointer to the reply, a failure or an encodedReply. It returns nil if the request counts as lost.
 func (s *Server) Serve(from int, value any) (any, ww.Message) {
+	if sent, ok := value.(encodedRequest); ok {
+		return s.serveEncoded(from, sent)
+	}
 	request := value.(*rpc)
 	request.hasArrived, request.caller.unreachedSince[s.Start.Node] = true, time.Time{}
 	if request.hasFailed && s.config.DropsFailedRequests {
@@ -156,10 +168,11 @@ func (s *Server) Serve(from int, value any) (any, ww.Message) {
 	reply, err := s.handle(request)
 	s.Flush()
 	if err != nil {
-		if _, ok := err.(ConnectionError); !ok {
-			err = RemoteError(err.Error())
+		result := failure{RemoteError(err.Error())}
+		if err == ErrRefused {
+			result.err = syscall.ECONNREFUSED
 		}
-		return err, ww.Message{Kind: request.customKind + "Error"}
+		return result, ww.Message{Kind: request.customKind + "Error"}
 	}
 	if request.replyType != nil {
 		reply = request.codec.clone(reply.Interface(), request.replyType)
@@ -168,13 +181,18 @@ func (s *Server) Serve(from int, value any) (any, ww.Message) {
 }
 
 func (s *Server) handle(request *rpc) (reply reflect.Value, err error) {
-	receiver, err := request.route.Receiver(s, request.service, request.function)
+	receiver, err := s.config.Receiver(s, request.route, request.service, request.function)
 	if err != nil {
 		return reply, err
 	}
 	handler := request.handler(reflect.TypeOf(receiver))
 	if !handler.IsValid() {
 		panic(fmt.Sprintf("there is no method %s(args, *reply); check the name passed to Call", request.name))
+	}
+	if request.encodedArgs != nil {
+		if err := request.decodeArgs(handler.Type()); err != nil {
+			return reply, err
+		}
 	}
 	if check := s.config.CheckHandler; check != nil {
 		check(request.name, handler.Type(), request.argsType)

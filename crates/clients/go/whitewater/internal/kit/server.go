@@ -19,6 +19,8 @@ type Config struct {
 	NoPersistence, AtomicWrites, CanForceTimeout bool
 	// BeforeStep, unless it is nil, is called with the ID of the node that runs next.
 	BeforeStep func(node int)
+	// Receiver runs on the node that is called, and may block. It returns a value that has the method.
+	Receiver func(s *Server, route Route, service, method string) (any, error)
 	// CheckHandler, unless it is nil, panics if the library would not pass such arguments to such a method.
 	CheckHandler func(name string, method, args reflect.Type)
 	// DropsFailedRequests is true if the library starts no handler for a call that has failed.
@@ -71,14 +73,14 @@ type runState struct {
 	saves []*save
 	// noOps has the indexes at which any node has applied a no-op.
 	noOps map[uint64]bool
-	// snapshotTerms maps the last index of each snapshot to its term.
-	snapshotTerms map[uint64]uint64
+	// isPortable is true once a node has started with Start.Portable. Only conventions and ids are then shared.
+	isPortable bool
 }
 
 var run runState
 
 func resetRun() {
-	run = runState{ids: map[nodeName]int{}, noOps: map[uint64]bool{}, snapshotTerms: map[uint64]uint64{}}
+	run = runState{ids: map[nodeName]int{}, noOps: map[uint64]bool{}}
 }
 
 // Run hosts all nodes until stdin is closed. start starts a Raft, and passes it to Attach.
@@ -102,6 +104,7 @@ func Run(config Config, start func(*Server)) {
 				config.NewRun()
 			},
 		},
+		Codec:                  portableCodec,
 		DropDuplicates:         true,
 		MaxElectionTimeout:     config.MaxElectionTimeout,
 		MinWakeInterval:        config.MaxElectionTimeout / goroutines.WakesPerTimeout,
@@ -113,6 +116,9 @@ func Run(config Config, start func(*Server)) {
 		settings.BeforeStep = func(p *goroutines.Process) { config.BeforeStep(p.Start.Node) }
 	}
 	boot := func(p *goroutines.Process) *Server {
+		if p.Start.Portable && !run.isPortable {
+			beginPortableRun()
+		}
 		s := &Server{Process: p, config: config, started: make(chan struct{})}
 		s.unreachedSince = make([]time.Time, p.Start.Voters+1)
 		s.startChoices()

@@ -17,6 +17,8 @@ type service struct {
 	queued []string
 	// pending has the commands whose clients are waiting for this node.
 	pending map[string]bool
+	// noOps has the indexes of committed no-ops. The nodes share it, unless the run is portable.
+	noOps map[uint64]bool
 }
 
 // position is an entry's index in the log and on applyCh. They differ if the Raft does not count its no-ops.
@@ -27,7 +29,10 @@ type position struct {
 
 // startService resumes from the saved snapshot, which the client has already restored.
 func (s *Server) startService() {
-	s.pending = map[string]bool{}
+	s.pending, s.noOps = map[string]bool{}, run.noOps
+	if s.Start.Portable {
+		s.noOps = map[uint64]bool{}
+	}
 	if index := s.disk.Snapshot.LastIndex; index > 0 {
 		s.delivered, _ = decodeSnapshot(s.saved.snapshot, int(index))
 		s.applied = index
@@ -97,7 +102,7 @@ func (s *Server) apply(index uint64, command string) {
 	s.applied = index
 	s.Do.Apply(index, []ww.Entry{{Command: command}})
 	if command == "" {
-		run.noOps[index] = true
+		s.noOps[index] = true
 	} else if s.pending[command] {
 		delete(s.pending, command)
 		s.Do.Reply(command, index)
@@ -112,6 +117,12 @@ func (s *Server) applyUndelivered(v view) {
 		s.apply(s.applied+1, entry.Command)
 	}
 	s.applyNoOps(v)
+	// No other node can tell this one about the no-ops that a snapshot replaces before the service reaches them.
+	for index := s.applied + 1; s.Start.Portable && index <= s.commitIndex; index++ {
+		if entry, ok := v.entry(index); ok && entry.Command == "" {
+			s.noOps[index] = true
+		}
+	}
 }
 
 // applyNoOps applies the committed no-ops that are next in the log, because applyCh may never deliver them.
@@ -127,7 +138,7 @@ func (s *Server) applyNoOps(v view) {
 // skipNoOps is applyNoOps before an entry from applyCh. A snapshot may have replaced them since it was sent.
 func (s *Server) skipNoOps() {
 	v := s.inspect()
-	for s.applied < v.snapshotIndex && run.noOps[s.applied+1] {
+	for s.applied < v.snapshotIndex && s.noOps[s.applied+1] {
 		s.apply(s.applied+1, "")
 	}
 	s.applyNoOps(v)

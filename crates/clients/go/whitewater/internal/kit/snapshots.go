@@ -12,10 +12,10 @@ import (
 // defaultSnapshotEvery keeps the log short, because every save encodes all of it.
 const defaultSnapshotEvery = 50
 
-// snapshotFormat encodes a position and the handle from Do.Capture. A Raft may save it inside a record of its own.
+// snapshotFormat encodes a position, its term and the handle from Do.Capture. A Raft may save it inside a record of its own.
 const (
 	snapshotPrefix = "snapshot of "
-	snapshotFormat = snapshotPrefix + "%d %d %q"
+	snapshotFormat = snapshotPrefix + "%d %d %d %q"
 )
 
 func (s *Server) snapshotIfDue() {
@@ -31,26 +31,28 @@ func (s *Server) snapshotIfDue() {
 	if next, ok := v.entry(last.log + 1); ok && next.Command == "" && last.log != natural(last.applyCh) {
 		return
 	}
+	term := v.snapshotTerm
 	if entry, ok := v.entry(last.log); ok {
-		run.snapshotTerms[last.log] = entry.Term
+		term = entry.Term
 	}
-	s.raft.Snapshot(last.applyCh, fmt.Appendf(nil, snapshotFormat, last.log, last.applyCh, s.Do.Capture()))
+	s.raft.Snapshot(last.applyCh, fmt.Appendf(nil, snapshotFormat, last.log, last.applyCh, term, s.Do.Capture()))
 }
 
 // Restore loads a snapshot that, according to the Raft, ends at index.
 func (s *Server) Restore(index int, data []byte) {
 	s.Flush()
-	last, state := decodeSnapshot(data, index)
+	last, snapshot := decodeSnapshot(data, index)
 	if isApplied := s.delivered.log <= last.log && last.log <= s.applied; !isApplied {
-		s.Do.Restore(ww.Snapshot{LastIndex: last.log, LastTerm: run.snapshotTerms[last.log], State: state})
+		s.Do.Restore(snapshot)
 		s.applied = last.log
 	}
 	s.delivered = last
 }
 
-func decodeSnapshot(data []byte, index int) (last position, state string) {
+func decodeSnapshot(data []byte, index int) (last position, snapshot ww.Snapshot) {
 	data = data[natural(bytes.Index(data, []byte(snapshotPrefix))):]
-	if _, err := fmt.Sscanf(string(data), snapshotFormat, &last.log, &last.applyCh, &state); err != nil {
+	_, err := fmt.Sscanf(string(data), snapshotFormat, &last.log, &last.applyCh, &snapshot.LastTerm, &snapshot.State)
+	if err != nil {
 		panic(fmt.Sprintf("the snapshot at index %d has lost its data; "+
 			"pass it to every Save, and read it back in Make", index))
 	}
@@ -58,5 +60,6 @@ func decodeSnapshot(data []byte, index int) (last position, state string) {
 		panic(fmt.Sprintf("the snapshot at index %d has the data of index %d; update both together, "+
 			"and check SnapshotIndex in Inspect", index, last.log))
 	}
-	return last, state
+	snapshot.LastIndex = last.log
+	return last, snapshot
 }

@@ -9,6 +9,7 @@ package kit
 import (
 	"bytes"
 	"fmt"
+	"reflect"
 	"strconv"
 
 	ww "whitewater"
@@ -39,6 +40,9 @@ type storage struct {
 	isRecovered bool
 	// unflushed is true if disk has changed since the last write.
 	unflushed bool
+	// hasSaved is true from Save to the next Flush. durable is what the disk of a portable run has.
+	hasSaved bool
+	durable  Values
 	// unsavedLog is true if the log in memory differed from the saved one after the previous step.
 	unsavedLog bool
 }
@@ -50,7 +54,9 @@ const maxPartialSaves = 6
 
 func (s *Server) openStorage() {
 	s.saved, s.disk = &save{}, s.Disk()
-	if index, err := strconv.Atoi(string(s.Value(valueName))); err == nil {
+	if s.Start.Portable {
+		s.openValues()
+	} else if index, err := strconv.Atoi(string(s.Value(valueName))); err == nil {
 		s.saved = run.saves[index]
 	}
 }
@@ -67,7 +73,7 @@ func (s *Server) Save(contents any, snapshot []byte) {
 			s.saved, s.unflushed = &save{}, true
 		}
 	}
-	s.saved.contents, s.saved.snapshot = contents, snapshot
+	s.saved.contents, s.saved.snapshot, s.hasSaved = contents, snapshot, true
 }
 
 // BeforeWrite is for a storage that changes in several writes, which a crash can separate. A Raft may update its
@@ -109,8 +115,11 @@ func (s *Server) Flush() {
 			s.BeforeSync()
 		}
 		s.sync()
+	} else if s.hasSaved && s.Start.Portable && !reflect.DeepEqual(s.saved.values(), s.durable) {
+		// The next start shares no memory with this one, so it sees only what is written. This may be a new format.
+		s.sync()
 	}
-	s.hasWritten, s.partial = false, s.partial[:0]
+	s.hasWritten, s.hasSaved, s.partial = false, false, s.partial[:0]
 }
 
 func (s *Server) resemblesDisk(v view) bool {
@@ -119,15 +128,24 @@ func (s *Server) resemblesDisk(v view) bool {
 
 func (s *Server) sync() {
 	if snapshot := &s.disk.Snapshot; snapshot.LastIndex > 0 || bytes.Contains(s.saved.snapshot, []byte(snapshotPrefix)) {
-		_, snapshot.State = decodeSnapshot(s.saved.snapshot, int(snapshot.LastIndex))
+		_, decoded := decodeSnapshot(s.saved.snapshot, int(snapshot.LastIndex))
+		snapshot.State = decoded.State
 	}
+	if s.Start.Portable {
+		s.writeValues()
+	} else {
+		s.writeReferences()
+	}
+	s.unflushed = false
+	s.Do.Sync()
+}
+
+func (s *Server) writeReferences() {
 	for _, partial := range s.partial {
 		s.Do.SetValue(valueName, reference(partial))
 		s.Do.Write(ww.Record{})
 	}
 	s.Write(s.disk, goroutines.Value{Name: valueName, Data: reference(s.saved)})
-	s.unflushed = false
-	s.Do.Sync()
 }
 
 func reference(saved *save) []byte {
