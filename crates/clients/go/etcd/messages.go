@@ -19,7 +19,7 @@ func (n *node) send(message *raftpb.Message, do *whitewater.Effects) {
 	// The receiver may append to this slice, which points into the sender's log.
 	message.Entries = slices.Clip(message.Entries)
 	sent := n.described(message)
-	sent.Body = []byte(do.Share(message))
+	sent.Body = n.encode(message, do)
 	if sent.Kind != whitewater.AppendEntriesReply {
 		do.LogPosition(message.GetIndex(), message.GetLogTerm())
 	}
