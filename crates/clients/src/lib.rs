@@ -112,6 +112,7 @@ pub const GO_HASHICORP: &[(&str, &str)] = embed! { "go/hashicorp/":
     "fsm.go",
     "main.go",
     "pipeline.go",
+    "portable.go",
     "prevote.go",
     "prevote_absent.go",
     "private.go",

@@ -9,7 +9,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-func init() { options = append(options, "pre_vote") }
+func init() {
+	options = append(options, "pre_vote")
+	codec.Types["RequestPreVote"] = raft.RequestPreVoteRequest{}
+	codec.Types["RequestPreVoteResponse"] = &raft.RequestPreVoteResponse{}
+}
 
 func configurePreVote(p *goroutines.Process, c *raft.Config) {
 	c.PreVoteDisabled = p.Option("pre_vote", 1) == 0

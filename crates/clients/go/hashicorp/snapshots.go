@@ -28,6 +28,8 @@ type snapshot struct {
 	Members                  ww.Members
 	// Data is a value of type captured, in JSON.
 	Data string
+	// Meta is set in a portable run. It is what a FileSnapshotStore of the writer's release has in meta.json.
+	Meta json.RawMessage `json:",omitempty"`
 }
 
 func recoverSnapshots(p *goroutines.Process) (snapshots []snapshot) {
@@ -52,6 +54,11 @@ func must(err error) {
 }
 
 func (s snapshot) meta() *raft.SnapshotMeta {
+	if s.Meta != nil {
+		meta := &raft.SnapshotMeta{}
+		must(json.Unmarshal(s.Meta, meta))
+		return meta
+	}
 	return &raft.SnapshotMeta{
 		Version: raft.SnapshotVersionMax, ID: s.ID, Index: s.Index, Term: s.Term, Size: int64(len(s.Data)),
 		Configuration: toConfiguration(s.Members), ConfigurationIndex: s.ConfigIndex,
@@ -98,6 +105,11 @@ func (s *sink) Write(data []byte) (int, error) {
 }
 
 func (s *sink) Close() error {
+	if s.store.process.Start.Portable {
+		var err error
+		s.snapshot.Meta, err = json.Marshal(s.snapshot.meta())
+		must(err)
+	}
 	next := s.store.persist(func(c *contents) []goroutines.Value {
 		c.snapshotWrites++
 		c.snapshots = append([]snapshot{s.snapshot}, c.snapshots...)

@@ -58,7 +58,9 @@ func openStore(p *goroutines.Process) *store {
 		}
 	}
 	c.snapshots = recoverSnapshots(p)
-	s.durable = c
+	if s.durable = c; p.Start.Portable {
+		s.checkLog()
+	}
 	if isFounder := p.Start.Node <= len(p.Start.InitialMembers().Voters); len(c.values) == 0 && (isFounder || disk.Term > 0) {
 		s.bootstrap(disk)
 	}
@@ -78,7 +80,8 @@ func (s *store) bootstrap(disk goroutines.Disk) {
 	for _, key := range slices.Sorted(maps.Keys(c.values)) {
 		values = append(values, goroutines.Value{Name: key, Data: []byte(c.values[key])})
 	}
-	s.write(*c, values...)
+	first := toLog(c.log[0], s.process.Start)
+	s.write(*c, append(values, s.encodeLogs(&first)...)...)
 	s.process.Sync()
 }
 
@@ -185,7 +188,9 @@ func (s *store) GetLog(index uint64, log *raft.Log) error {
 	if at == len(s.durable.log) || s.durable.log[at].Index != index {
 		return raft.ErrLogNotFound
 	}
-	*log = toLog(s.durable.log[at], s.process.Start)
+	if stored := s.durable.log[at]; !s.process.Start.Portable || !s.decodeLog(stored, log) {
+		*log = toLog(stored, s.process.Start)
+	}
 	return nil
 }
 
@@ -196,18 +201,18 @@ func (s *store) StoreLogs(logs []*raft.Log) error {
 	for i, log := range logs {
 		entries[i] = ww.IndexedEntry{Index: log.Index, Entry: toEntry(log)}
 	}
-	return s.replace(logs[0].Index, logs[len(logs)-1].Index, entries)
+	return s.replace(logs[0].Index, logs[len(logs)-1].Index, entries, s.encodeLogs(logs...)...)
 }
 
 func (s *store) DeleteRange(first, last uint64) error { return s.replace(first, last, nil) }
 
-func (s *store) replace(first, last uint64, entries []ww.IndexedEntry) error {
+func (s *store) replace(first, last uint64, entries []ww.IndexedEntry, values ...goroutines.Value) error {
 	return s.update(func(c *contents) []goroutines.Value {
 		if from := c.position(first); from == len(c.log) {
 			c.log = append(c.log, entries...)
 		} else {
 			c.log = slices.Concat(c.log[:from], entries, c.log[max(from, c.position(last+1)):])
 		}
-		return nil
+		return values
 	})
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"time"
 
@@ -28,8 +27,13 @@ type transport struct {
 // snapshotRequest is an InstallSnapshotRequest with the data that follows it on the connection.
 type snapshotRequest struct {
 	raft.InstallSnapshotRequest
-	data []byte
+	SnapshotData []byte
 }
+
+// peerError is the text of an error with which the library has answered a request.
+type peerError string
+
+func (e peerError) Error() string { return "peer: " + string(e) }
 
 var errTimeout = errors.New("i/o timeout")
 
@@ -129,7 +133,7 @@ func (t *transport) Serve(_ int, request any) (any, ww.Message) {
 		rpc.Command, acknowledged = &r, lastIndex(&r)
 		isHeartbeat = acknowledged == 0 && r.LeaderCommitIndex == 0
 	case snapshotRequest:
-		rpc.Command, rpc.Reader, acknowledged = &r.InstallSnapshotRequest, bytes.NewReader(r.data), r.LastLogIndex
+		rpc.Command, rpc.Reader, acknowledged = &r.InstallSnapshotRequest, bytes.NewReader(r.SnapshotData), r.LastLogIndex
 	case raft.RequestVoteRequest:
 		rpc.Command = &r
 	case raft.TimeoutNowRequest:
@@ -145,7 +149,7 @@ func (t *transport) Serve(_ int, request any) (any, ww.Message) {
 	}
 	response := <-responses
 	if response.Error != nil {
-		return fmt.Errorf("peer: %w", response.Error), ww.Message{Kind: "Error"}
+		return peerError(response.Error.Error()), ww.Message{Kind: "Error"}
 	}
 	return response.Response, describeResponse(response.Response, acknowledged)
 }
