@@ -189,10 +189,13 @@ func (s *Server) checkPartialRecovery(v view) {
 
 // checkRecovery compares the state after a start with the state at the last durable save.
 func (s *Server) checkRecovery(v view) {
+	advice := "check what the Raft saves and reads back, and Inspect. If it has no persistence, set NoPersistence"
+	if s.Start.Portable {
+		advice = "check that each release reads back what it saves, and what the other one saves"
+	}
 	check := func(name string, got, want any) {
 		if got != want {
-			panic(fmt.Sprintf("after a restart, %s is %v but was %v at the last save; check what the Raft saves and "+
-				"reads back, and Inspect. If it has no persistence, set NoPersistence", name, got, want))
+			panic(fmt.Sprintf("after a restart, %s is %v but was %v at the last save; %s", name, got, want, advice))
 		}
 	}
 	disk := s.disk
