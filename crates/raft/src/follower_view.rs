@@ -123,6 +123,9 @@ impl<C> FollowerView<'_, C> {
     /// Records that a snapshot was sent whole, and that entries may follow it at once.
     pub(crate) fn on_snapshot_sent(&mut self, last_index: Index) {
         self.change(|progress| progress.record_sent(last_index));
+        if let Some(link) = &mut self.link {
+            link.drop_question();
+        }
     }
 
     pub(crate) fn on_chunk_sent(&mut self) {
@@ -130,6 +133,7 @@ impl<C> FollowerView<'_, C> {
         self.pause();
         if let Some(link) = &mut self.link {
             link.last_sent = 0;
+            link.drop_question();
         }
     }
 

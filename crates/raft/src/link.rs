@@ -60,6 +60,13 @@ impl Link {
         self.entries.on_resend();
     }
 
+    /// Records that the next progress will not show whether the missing entries were lost or late.
+    pub(crate) fn drop_question(&mut self) {
+        if self.order == Order::InQuestion {
+            self.order = Order::Unknown;
+        }
+    }
+
     /// Records that matchIndex has risen.
     #[inline]
     pub(crate) fn on_progress(&mut self, match_index: Index) {
@@ -71,9 +78,11 @@ impl Link {
         // A copy would be acknowledged to its end. So missing entries that end sooner came in an earlier message.
         let is_before_copy =
             self.copy_end.is_some_and(|end| (self.first_missing..end).contains(&match_index));
-        if is_before_copy || self.order == Order::InQuestion {
+        if is_before_copy || self.order == Order::InQuestion && match_index >= self.first_missing {
             self.order = Order::Broken;
         }
+        // Entries before the missing ones may be acknowledged after the rejection, because they waited for an fsync.
+        self.drop_question();
         self.entries.on_progress(is_before_copy);
         self.copy_end.take_if(|end| *end <= match_index);
     }

@@ -118,6 +118,33 @@ fn rejection_is_confirmed_unless_the_link_has_kept_its_order() {
 }
 
 #[test]
+fn late_acknowledgement_of_earlier_entries_is_no_sign_of_reordering() {
+    let mut n1 = start_leader(3, |features| features.flow_control = true);
+    n1.receive(2, append_accepted(1, 1));
+    let send = |n1: &mut TestServer, count| {
+        for _ in 0..count {
+            n1.propose("x").unwrap();
+            n1.heartbeat_timeout();
+        }
+    };
+    // Entry 3 is lost, and the follower still syncs entry 2 when it rejects a heartbeat.
+    send(&mut n1, 3);
+    n1.heartbeat_timeout();
+    n1.receive(2, append_rejected(1, 3, 3, None));
+    assert_eq!(append_entry_counts(&n1.sent_messages(), "n2"), [0], "the leader asks again");
+    n1.receive(2, append_accepted(1, 2));
+    n1.heartbeat_timeout();
+    n1.heartbeat_timeout();
+    n1.receive(2, append_rejected(1, 3, 3, None));
+    n1.receive(2, append_rejected(1, 3, 3, None));
+    assert_eq!(append_entry_counts(&n1.sent_messages(), "n2"), [2], "the loss is confirmed");
+    n1.receive(2, append_accepted(1, 4));
+    send(&mut n1, 2);
+    n1.receive(2, append_rejected(1, 5, 5, None));
+    assert_eq!(append_entry_counts(&n1.sent_messages(), "n2"), [2], "the link has kept its order");
+}
+
+#[test]
 fn first_rejection_of_a_small_flight_is_not_confirmed() {
     let mut n1 = start_leader(3, |features| {
         features.flow_control = true;
