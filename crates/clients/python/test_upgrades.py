@@ -207,6 +207,8 @@ def check_workflow() -> None:
         file.write_text(file.read_text(encoding="utf-8").replace("old_program", "# old_program"), encoding="utf-8")
         project.run("test --regressions", 3, "set `old_program`")
         project.run(f"replay {capsule}", 2, "set `old_program`")
+        project.name("Raft", "MovesVote", "rollbacks = false")
+        project.run("fuzz suite -k upgrade-vote --seeds 5 --no-shrink --report-dir fuzzed -v", 1, "rules it out")
         project.name("ForgetsVote", "Raft")
         project.run("test --regressions", 0)
         for shard in (1, 2):

@@ -124,6 +124,7 @@ fn suite_scenarios() -> Vec<(String, ScenarioSource)> {
     };
     suite::SUITE_SCENARIOS
         .iter()
+        .chain(suite::UPGRADE_SCENARIOS.iter().filter(|_| whitewater_systems::program::has_old_release()))
         .map(|suite_entry| (suite_entry.qualified_name(), to_source(&suite_entry.qualified_name())))
         .collect()
 }

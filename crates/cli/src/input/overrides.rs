@@ -79,6 +79,12 @@ impl ScenarioOverrides {
     /// or the reason why that system cannot run the scenario. `None` if `name` is not in the suite.
     pub(super) fn suite_scenario_text(&self, name: &str) -> Option<Result<String, String>> {
         let mut text = suite::adapted_text(name, &self.selected_system, uses_default_config(&self.args))?;
+        let support = self.args.project.as_ref().map(|project| project.upgrade_support).unwrap_or_default();
+        if !suite::find_scenario(name)?.fits(support) {
+            return Some(Err(
+                "the project file rules it out, with `rolling_upgrades` or `rollbacks`".to_owned()
+            ));
+        }
         if suite::is_baseline_scenario(name) {
             text = text
                 .and_then(|text| Ok(suite::baseline::at_pace(&text, self.pace()?, &self.selected_system)));

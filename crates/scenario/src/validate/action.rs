@@ -25,6 +25,7 @@ impl Action {
 
     /// Validates the action's arguments, which are at `path` in the scenario file. The caller checks that
     /// the action's target nodes exist.
+    #[expect(clippy::too_many_lines, reason = "one arm for each action")]
     pub(crate) fn check_arguments(&self, validator: &mut Validator<'_>, path: &JsonPath<'_>) {
         match self {
             Self::Crash(crash_args) => validator.check_optional_integer(

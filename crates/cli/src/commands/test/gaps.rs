@@ -70,6 +70,9 @@ pub(super) fn record_untested_features(
             suite.add_coverage_gap(feature, remedy);
         }
     }
+    if is_external_program && !program::has_old_release() {
+        suite.add_coverage_gap("upgrades", "name your previous release as `old_program`");
+    }
     suite.omit((system.runner)().untested().iter().map(ToString::to_string).collect());
     if probe.rejects_forced_timeouts() {
         suite.add_coverage_gap(
