@@ -58,7 +58,7 @@ class MovesVote(Raft):
         self.vote = int(self.stored_values.get("voted_for", "0")) or None
         super().started()
 
-    def write(self, **fields: Any) -> None:  # type: ignore[override]
+    def write(self, **fields: Any) -> None:
         if "term" in fields:
             fields["values"] = {"voted_for": str(fields.get("vote") or 0)}
         super().write(**fields)
@@ -71,7 +71,7 @@ class MigratesVote(Raft):
         self.vote = int(self.stored_values.get("vote", self.stored_values.get("voted_for", "0"))) or None
         super().started()
 
-    def write(self, **fields: Any) -> None:  # type: ignore[override]
+    def write(self, **fields: Any) -> None:
         if "term" in fields:
             fields["values"] = {"vote": str(fields.get("vote") or 0)}
         super().write(**fields)
@@ -169,29 +169,36 @@ def check_against_restarts() -> None:
     with tempfile.TemporaryDirectory() as folder:
         project = Project(folder)
         project.name("Raft", "Raft")
-        for number in range(20):
+        for number in range(60):
             nodes = [f"n{node}" for node in range(1, generator.choice([4, 6]))]
             old_nodes = set(generator.sample(nodes, generator.randint(1, len(nodes))))
             scenario: dict[str, Any] = {
                 "version": 1, "name": f"case-{number}", "nodes": len(nodes), "run_for": "2s", "seed": number,
                 "system": {"program": {"snapshot_every": generator.randint(1, 6)}},
                 "clients": [{"count": 1, "every": "30ms"}],
-                "chaos": [{"every": "300ms", "pick": [{"do": {"isolate": {"node": "random"}}, "for": "250ms"}]}],
+                # A crash during an fsync discards the capture behind it, whose name the other release may use too.
+                "disk": {"sync": f"{generator.choice([1, 15])}ms"},
+                "chaos": [{"every": "150ms", "pick": [
+                    {"do": {"isolate": {"node": "random"}}, "for": "250ms"},
+                    {"do": {"crash": {"node": "random"}}, "for": "10ms"},
+                ]}],
             }
             files = {"upgrade": {**scenario, "old_nodes": sorted(old_nodes)}, "restart": scenario}
             for time in sorted(generator.sample(range(2_000), 8)):
                 node = generator.choice(nodes)
                 old_nodes ^= {node}
-                arguments = {"upgrade": {"rollback": node in old_nodes}, "restart": {"options": {"entries_per_append": 64}}}
+                unchanged = {"options": {"entries_per_append": 64}}
+                arguments: dict[str, Any] = {"upgrade": {"rollback": node in old_nodes}, "restart": unchanged}
                 for action, file in files.items():
                     entry = {"at": f"{time}ms", "do": {action: {"node": node, **arguments[action]}}}
                     file.setdefault("timeline", []).append(entry)
             for action, file in files.items():
                 (project.folder / action).mkdir(exist_ok=True)
                 (project.folder / action / f"{number}.json").write_text(json.dumps(file), encoding="utf-8")
-        outputs = [project.run(f"run {action} --system program -v", 0) for action in files]
-    upgraded, restarted = (re.findall(r"digest 0x\w+", output) for output in outputs)
-    assert upgraded == restarted and len(set(upgraded)) == 20 and OLD_FAILS not in outputs[0], outputs
+        outputs = [project.run(f"run {action} --system program -v --progress none", 0) for action in files]
+    # A digest also depends on which of two equal states a snapshot's name has selected.
+    upgraded, restarted = (re.sub(r"digest 0x\w+|\b(upgrade|restart)\b", "", output) for output in outputs)
+    assert upgraded == restarted and "60 runs passed" in upgraded and "snapshot_installed" in upgraded, outputs
     print("ok   upgrades between equal releases are restarts")
 
 

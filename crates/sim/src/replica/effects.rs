@@ -105,6 +105,14 @@ impl<'w, R: Replica> Effects<'w, R> {
         self.environment.state_machines.snapshot_metadata(state)
     }
 
+    /// The last index that a captured state includes. It is 0 while the capture waits for an fsync, and if a crash has
+    /// prevented it. Not part of the stable API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn captured_index(&self, state: StateName) -> Index {
+        self.environment.state_machines.captured_state(state).applied
+    }
+
     /// Captures the state machine and returns a handle that any node can [`restore`](Self::restore).
     ///
     /// Writes nothing to disk: persist the handle with [`Effects::write_snapshot`] and a sync. Blocks the

@@ -9,6 +9,8 @@ use whitewater_check::observe::{Kind, MessageInfo, MessageName};
 use whitewater_check::types::{Command, Entry, NodeId};
 use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::contract_types::Snapshot;
+use whitewater_sim::effects::Effects;
+use whitewater_sim::replica::Replica;
 
 /// The highest client number in a command. Higher numbers are reserved for commands that encode a
 /// cluster configuration.
@@ -81,8 +83,12 @@ pub(super) fn decode_entry(entry: &protocol::Entry<'_>) -> Entry {
 }
 
 /// Converts a protocol snapshot to the simulator's type.
-pub(super) fn decode_snapshot(snapshot: &protocol::Snapshot<'_>, store: &RunStore) -> Snapshot {
-    let state = store.captured_state(snapshot).unwrap_or_else(|| {
+pub(super) fn decode_snapshot<R: Replica>(
+    snapshot: &protocol::Snapshot<'_>,
+    store: &RunStore,
+    effects: &Effects<'_, R>,
+) -> Snapshot {
+    let state = store.captured_state(snapshot, effects).unwrap_or_else(|| {
         fail_step(format!("unknown snapshot state `{}`; create it with `capture` first", snapshot.state))
     });
     Snapshot { last_index: snapshot.last_index, last_term: snapshot.last_term, state }

@@ -48,8 +48,6 @@ pub(super) struct ProgramNode {
     /// The last term that the program has written to disk during the current step.
     written_term: Option<Term>,
     node_count: u8,
-    /// The index up to which the effects so far have applied or restored the state machine.
-    applied_index: Index,
     release: Release,
     hello: &'static Hello,
     index_offset: IndexOffset,
@@ -195,7 +193,6 @@ impl ProgramNode {
             has_strict_lease: false,
             written_term: None,
             node_count: start_state.voters,
-            applied_index: 0,
             release,
             hello,
             index_offset: IndexOffset(hello.index_offset.into()),
@@ -266,10 +263,9 @@ impl ProgramNode {
             in_memory_suffix,
         };
         let last_applied = state.map_or(self.observation.last_applied, |state| state.last_applied);
-        for index in no_op_tracker.no_ops_before_effect(next_effect, last_applied, &log) {
-            effects.apply(index, None);
-            self.applied_index = index;
-        }
+        no_op_tracker
+            .no_ops_before_effect(next_effect, last_applied, &log)
+            .for_each(|index| effects.apply(index, None));
     }
 
     fn execute_effect(&mut self, effect: Effect<'_>, store: &mut RunStore, effects: &mut Effects<'_, Self>) {
@@ -297,9 +293,6 @@ impl ProgramNode {
             Effect::Apply(batch) => {
                 let commands = batch.commands.iter().map(|text| text.as_deref().map(decode_command));
                 effects.apply_all(batch.from, commands);
-                if let Some(last_offset) = batch.commands.len().checked_sub(1) {
-                    self.applied_index = batch.from.saturating_add(last_offset as Index);
-                }
             }
             Effect::Reply(reply) => effects.reply(decode_command(&reply.command), reply.index),
             Effect::Refuse(refusal) => {
@@ -309,10 +302,7 @@ impl ProgramNode {
             Effect::Answer(command_text) => effects.answer(decode_command(&command_text)),
             Effect::Capture(name) => self.capture(&name, None, store, effects),
             Effect::CaptureInBackground((name, timer)) => self.capture(&name, Some(timer), store, effects),
-            Effect::Restore(snapshot) => {
-                effects.restore(decode_snapshot(&snapshot, store));
-                self.applied_index = snapshot.last_index;
-            }
+            Effect::Restore(snapshot) => effects.restore(decode_snapshot(&snapshot, store, effects)),
             Effect::Keep(text) => effects.keep(text.as_bytes()),
             Effect::SetValue((name, value)) => effects.set_value(&name, value.as_deref().map(str::as_bytes)),
             Effect::Retain(entries) => {
@@ -344,7 +334,7 @@ impl ProgramNode {
             (None, None) => (effects.capture(), 0),
         };
         effects.attach(state, name.as_bytes());
-        if !store.record_capture(name, self.release, Capture { state, applied_index: self.applied_index }) {
+        if !store.record_capture(name, self.release, Capture { state, step: effects.step() }) {
             fail_step(format!("duplicate `capture` name `{name}`; names must be unique within a run"));
         }
         if let Some(timer) = timer {
@@ -384,7 +374,7 @@ impl ProgramNode {
         }
         let suffix = record.from.map(|from| (from, entries.as_slice()));
         record.snapshot.iter().for_each(|snapshot| store.record_snapshot(self.node, snapshot));
-        let snapshot = record.snapshot.map(|snapshot| decode_snapshot(&snapshot, store));
+        let snapshot = record.snapshot.map(|snapshot| decode_snapshot(&snapshot, store, effects));
         // Update the log copy first, so that a gap in the log is reported as a protocol error.
         if let Some(snapshot) = snapshot {
             self.compact_log(snapshot);

@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_scenario::plan::Release;
 use whitewater_sim::contract_types::StateName;
+use whitewater_sim::effects::Effects;
+use whitewater_sim::replica::Replica;
 
 /// Where on a node's disk an entry is. Retained entries keep the program's own numbering.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,7 +26,8 @@ struct SnapshotDetails {
 #[derive(Clone, Copy)]
 pub(super) struct Capture {
     pub(super) state: StateName,
-    pub(super) applied_index: Index,
+    /// The step in which the program asked for it.
+    pub(super) step: u32,
 }
 
 /// The simulated disk decides which entries and snapshots survive a crash. Their payloads are looked up here.
@@ -47,14 +50,21 @@ impl RunStore {
     }
 
     /// The state that a snapshot names. Two releases choose their names independently, and a name is passed on in
-    /// messages that only they can read, so the index tells which of them is meant. It is the nearest state that includes
-    /// the index, since a snapshot may end before trailing no-ops.
-    pub(super) fn captured_state(&self, snapshot: &Snapshot<'_>) -> Option<StateName> {
-        let captures = self.captured_states.get(snapshot.state.as_ref())?.iter().flatten();
-        let distance = |capture: &&Capture| {
-            (capture.applied_index < snapshot.last_index, capture.applied_index.abs_diff(snapshot.last_index))
+    /// messages that only they can read, so the index tells which of them is meant.
+    pub(super) fn captured_state<R: Replica>(
+        &self,
+        snapshot: &Snapshot<'_>,
+        effects: &Effects<'_, R>,
+    ) -> Option<StateName> {
+        let [old, new] = *self.captured_states.get(snapshot.state.as_ref())?;
+        let Some((old, new)) = old.zip(new) else { return old.or(new).map(|capture| capture.state) };
+        let distance = |capture: &Capture| match effects.captured_index(capture.state) {
+            // The node has just asked for it, and it waits for an fsync.
+            0 if capture.step == effects.step() => (false, 0),
+            // A snapshot may end before the no-ops that its state includes.
+            index => (index < snapshot.last_index, index.abs_diff(snapshot.last_index)),
         };
-        captures.min_by_key(distance).map(|capture| capture.state)
+        Some(std::cmp::min_by_key(old, new, distance).state)
     }
 
     #[inline]
