@@ -90,6 +90,37 @@ class VotesForStaleLog(Raft):
         super().request_vote(sender, term, last_log_index + 1, last_log_term)
 
 
+class LosesVotes(Raft):
+    """A node that is upgraded after such a vote votes again, through no fault of the new release."""
+
+    def write(self, **fields: Any) -> None:
+        if fields.get("vote") in (None, self.id):
+            super().write(**fields)
+
+
+class VotesLater(Raft):
+    """Handles a vote request in a later step, so that a second vote has another cause than in the old release."""
+
+    def started(self) -> None:
+        self.vote_requests: list[tuple[int, int, int, int]] = []
+        super().started()
+
+    def request_vote(self, sender: int, term: int, last_log_index: int, last_log_term: int) -> None:
+        self.vote_requests.append((sender, term, last_log_index, last_log_term))
+        self.set_timer(1, 1)
+
+    def timer(self, timer: str | int) -> None:
+        while self.vote_requests:
+            super().request_vote(*self.vote_requests.pop(0))
+        super().timer(timer)
+
+
+class PanicsLate(Raft):
+    def commit(self, index: int) -> None:
+        assert index < 25
+        super().commit(index)
+
+
 class CannotLead(Raft):
     def send_to_all(self) -> None:
         raise RuntimeError("this release cannot lead")
@@ -141,13 +172,17 @@ def check_verdicts() -> None:
     check("Raft", "MovesVote", "-k upgrade-vote", 1, "its second vote", matters, "restarts on the new release")
     check("ForgetsVote", "ForgetsVote", "-k upgrade-vote", 1, "the new release alone fails like this")
     check("ForgetsVote", "Raft", "-k upgrade-vote", 0, OLD_FAILS, "one_vote_a_term")
-    check("CannotLead", "Raft", "-k upgrade-vote", 3, "ended every run", OLD_FAILS)
+    check("CannotLead", "Raft", "-k upgrade-vote", 3, "ended most runs", OLD_FAILS)
+    check("PanicsLate", "Raft", "-k upgrade-mixed", 3, "ended most runs", OLD_FAILS)
+    check("LosesVotes", "VotesLater", "-k upgrade-vote", 0, OLD_FAILS)
     check("MovesVote", "MigratesVote", "-k upgrade-vote", 1, "old again since", matters)
     check("MovesVote", "MigratesVote", "-k upgrade-vote", 0, "PASSED", rest="rollbacks = false")
 
 
 def check_surveys() -> None:
     check("VotesForStaleLog", "OtherCourse", "-k upgrade-rolling --budget 1500000", 0, OLD_FAILS)
+    # A failure that is frequent does not hide behind the old release's.
+    check("LosesVotes", "RenamesHint", "-k upgrade-mixed --fail-fast", 1, "argument 'hint'", OLD_FAILS)
     check("Raft", "HintIsLastMatch", "-k upgrade-mixed --fail-fast", 3, "did not recover", "n1 new since", "n3 old")
     rest = "rolling_upgrades = false"
     check("Raft", "HintIsLastMatch", "-k upgrade- -v", 0, "not tested: rolling upgrades", rest=rest)
@@ -216,7 +251,9 @@ def check_workflow() -> None:
         project.run(f"replay {capsule}", 2, "set `old_program`")
         project.name("Raft", "MovesVote", "rollbacks = false")
         project.run("fuzz suite -k upgrade-vote --seeds 5 --no-shrink --report-dir fuzzed -v", 1, "rules it out")
+        project.run("test -k upgrade-rollback -k reads", 2, "--only upgrade-rollback")
         project.name("ForgetsVote", "Raft")
+        project.run("run suite/upgrade-vote --seeds 5 --twice", 0)
         project.run("test --regressions", 0)
         for shard in (1, 2):
             project.run(f"test -k upgrade-vote --shard {shard}/2 --report-dir {shard}", 0)

@@ -57,6 +57,10 @@ impl<'a> Worker<'a> {
         if check_determinism && let Ok((verdict, difference)) = &mut run.result {
             // The new runner replaces the old one, because the buffers of both would double the memory of a long run.
             *runner = make_runner();
+            if let Some(releases) = &verdict.details.releases {
+                let old_causes = releases.old_release_causes.clone();
+                runner.exempt(&batch.scenario.exemptions().clone().with_old_release_causes(old_causes));
+            }
             match repeat_run(verdict, batch.plan(seed), &settings, runner.as_mut()) {
                 Ok(found_difference) => *difference = found_difference,
                 Err(reason) => return FinishedRun::rejected(job_index, seed, reason),

@@ -20,13 +20,16 @@ use whitewater_sim::verdict::{Verdict, unmet_cause};
 /// The number of seeds in a survey. It does not grow with the budget, so that a seed has one result in every command.
 const SURVEY_SEEDS: u64 = 128;
 
-/// The number of runs that had each cause.
-type Survey = BTreeMap<Cause, u64>;
+/// A survey ends early once the old release alone has had the failure this often.
+const SURVEY_QUOTA: u64 = 10;
+
+/// The causes of one seed of a survey, with the old release alone and with both.
+type SurveyedSeed = [Vec<Cause>; 2];
 
 thread_local! {
-    /// The surveys by the text of their scenario, and by the release that ran alone, if any. Each thread has its
-    /// own, because a thread that is cancelled leaves incomplete ones.
-    static SURVEYS: RefCell<BTreeMap<(String, Option<Release>), Survey>> = const { RefCell::new(BTreeMap::new()) };
+    /// The seeds that surveys have run so far, by the text of their scenario. Each thread has its own, because a thread
+    /// that is cancelled leaves incomplete runs.
+    static SURVEYS: RefCell<BTreeMap<String, Vec<SurveyedSeed>>> = const { RefCell::new(BTreeMap::new()) };
 }
 
 /// Returns true if the result of a run is not final without its control runs.
@@ -127,69 +130,68 @@ impl<'a> Controls<'a> {
         let is_excusable = |cause: &&Cause| {
             !declared.contains(cause) && !cause.is_adapter_error() && !self.new_alone.contains(cause)
         };
+        // Once the old release has broken a rule, Raft promises nothing in that run. One bug has many consequences, of
+        // which most are too rare for a survey, and some need a node that lacks the bug.
+        let is_tainted = accepted.iter().any(|cause| cause.property().class() == PropertyClass::Early);
         let mut found = Vec::new();
         for cause in self.unlisted_causes(verdict).filter(is_excusable) {
-            if self.old_alone.contains(cause)
-                || self.is_consequence(cause, verdict, accepted)
-                || self.may_miss_old_bug(verdict, accepted) && self.is_in_survey(runner, cause)?
-            {
-                found.push(cause.clone());
-            }
+            // Releases that cannot understand each other panic or stall, so those need evidence even then.
+            let is_violation = !matches!(cause.property(), Property::Progress | Property::Panicked);
+            let is_old = self.old_alone.contains(cause)
+                || is_tainted && is_violation
+                || self.needs_survey(verdict, is_tainted)
+                    && self.survey(runner, cause)?.is_some_and(|runs_alone| runs_alone > 0 || is_tainted);
+            found.extend(is_old.then(|| cause.clone()));
         }
         Ok(found)
     }
 
-    /// Returns true for a safety violation in a run in which only the old release has broken a rule. One bug leads to
-    /// many such violations, of which most are too rare for a survey.
-    fn is_consequence(&self, cause: &Cause, verdict: &Verdict, accepted: &[Cause]) -> bool {
-        let is_invariant = |cause: &Cause| cause.property().class() == PropertyClass::Early;
-        !is_invariant(cause)
-            && !matches!(cause.property(), Property::Progress | Property::Panicked)
-            && accepted.iter().any(is_invariant)
-            && !self.unlisted_causes(verdict).any(is_invariant)
-    }
-
-    /// Returns false if a survey cannot help: the scenario has one seed, or nothing points to the old release.
-    fn may_miss_old_bug(&self, verdict: &Verdict, accepted: &[Cause]) -> bool {
-        let releases = verdict.details.releases.as_ref().expect("the plan has two releases");
-        let first_failure = verdict.violations().min_by_key(|finding| finding.at.step);
-        let begins_on_new_release = first_failure
-            .is_some_and(|finding| releases.in_step(finding.at.node, finding.at.step).0 == Release::New);
+    /// Returns false if a survey cannot help: the scenario has one seed, or the control run cannot have missed anything.
+    fn needs_survey(&self, verdict: &Verdict, is_tainted: bool) -> bool {
         let has_other_seeds =
             self.batch.scenario.recorded_failure().is_none() && self.batch.plan(verdict.seed).free;
-        let has_old_bug = !accepted.is_empty() || !self.old_alone.is_empty();
-        has_other_seeds && (has_old_bug || self.releases_differ && !begins_on_new_release)
+        has_other_seeds && (is_tainted || self.releases_differ || !self.old_alone.is_empty())
     }
 
-    /// Returns true if the old release alone has this failure, and about as often as both together.
-    fn is_in_survey(&self, runner: &mut dyn Runner, cause: &Cause) -> Result<bool, Unsupported> {
-        let alone = self.count_in_survey(runner, Some(Release::Old), cause)?;
-        if alone == 0 {
-            return Ok(false);
-        }
-        // A rare stall of the old release must not hide a frequent one of the mixed cluster. Both counts are samples,
-        // and may differ by three standard deviations.
-        let together = self.count_in_survey(runner, None, cause)?;
-        Ok(together.saturating_sub(alone).pow(2) <= 9 * (alone + together))
-    }
-
-    fn count_in_survey(
-        &self,
-        runner: &mut dyn Runner,
-        control: Option<Release>,
-        cause: &Cause,
-    ) -> Result<u64, Unsupported> {
-        let key = (self.batch.scenario.text().to_owned(), control);
-        if !SURVEYS.with_borrow(|surveys| surveys.contains_key(&key)) {
-            let mut survey = Survey::new();
-            for seed in 1..=SURVEY_SEEDS {
-                for cause in run_on(runner, self.batch.plan(seed), control, &self.settings)?.details.causes {
-                    *survey.entry(cause).or_default() += 1;
-                }
+    /// Returns in how many runs the old release alone fails like `cause`, or `None` if both together do so clearly more
+    /// often. A rare stall of the old release must not hide a frequent one of the mixed cluster.
+    fn survey(&self, runner: &mut dyn Runner, cause: &Cause) -> Result<Option<u64>, Unsupported> {
+        // One bug violates a property in several ways, but panics with different messages are different bugs.
+        let is_alike = |other: &Cause| {
+            other == cause || other.property() == cause.property() && cause.property() != Property::Panicked
+        };
+        let (mut alone, mut together): (u64, u64) = (0, 0);
+        for seed in 1..=SURVEY_SEEDS {
+            let [causes_alone, causes_together] = self.surveyed_seed(runner, seed)?;
+            alone += u64::from(causes_alone.iter().any(is_alike));
+            together += u64::from(causes_together.iter().any(is_alike));
+            // Both counts are samples, and may differ by three standard deviations.
+            if together.saturating_sub(alone).pow(2) > 9 * (alone + together) {
+                return Ok(None);
             }
-            SURVEYS.with_borrow_mut(|surveys| surveys.insert(key.clone(), survey));
+            if alone == SURVEY_QUOTA {
+                break;
+            }
         }
-        Ok(SURVEYS.with_borrow(|surveys| surveys[&key].get(cause).copied().unwrap_or(0)))
+        Ok(Some(alone))
+    }
+
+    fn surveyed_seed(&self, runner: &mut dyn Runner, seed: u64) -> Result<SurveyedSeed, Unsupported> {
+        let text = self.batch.scenario.text();
+        if let Some(causes) =
+            SURVEYS.with_borrow(|surveys| surveys.get(text)?.get(seed as usize - 1).cloned())
+        {
+            return Ok(causes);
+        }
+        let mut run =
+            |control| Ok(run_on(runner, self.batch.plan(seed), control, &self.settings)?.details.causes);
+        let causes = [run(Some(Release::Old))?, run(None)?];
+        SURVEYS.with_borrow_mut(|surveys| {
+            let seeds = surveys.entry(text.to_owned()).or_default();
+            seeds.push(causes.clone());
+            assert_eq!(seeds.len() as u64, seed, "a survey takes its seeds in order");
+        });
+        Ok(causes)
     }
 }
 

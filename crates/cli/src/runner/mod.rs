@@ -62,11 +62,13 @@ pub(crate) fn prepare_tests(global_args: &mut GlobalArgs, is_for_debugger: bool)
         let Some(id) = TestId::parse(command.line, folder) else { continue };
         let file = folder.join(command.line.split("::").next().unwrap_or(command.line));
         if !file.is_file() {
+            let remedy = if is_old {
+                "check out the old release first, since a test runner ignores `build`"
+            } else {
+                "run this at the root of the module or project"
+            };
             return Err(CliError::usage(format!("the test file {} does not exist", file.display()))
-                .with_help(format!(
-                    "run this at the root of the module or project, or correct {}",
-                    command.source
-                )));
+                .with_help(format!("{remedy}, or correct {}", command.source)));
         }
         let (argv, working_dir) = if id.is_go() {
             // A test has the same name in every checkout.

@@ -327,7 +327,11 @@ fn apply_project(CliArgs { command, common: global_args }: &mut CliArgs, mut pro
     );
     // The project's old release belongs to its own Raft, and a runner's test may have another.
     let identity = project.identity(TestedPart::Cluster);
-    if global_args.test_name.is_some() && identity.is_none_or(|identity| identity.is_other_than(&project)) {
+    let old_test = project.old_program.as_deref().and_then(|line| TestId::parse(line, &project.folder));
+    if global_args.test_name.is_some()
+        && global_args.test_name != old_test.map(|test| test.name())
+        && identity.is_none_or(|identity| identity.is_other_than(&project))
+    {
         project.old_program = None;
     }
     if global_args.program.is_some() {

@@ -26,6 +26,9 @@ pub(super) fn adapt_scenario(
     probe: &mut FeatureProbe,
     uses_default_config: bool,
 ) -> Result<String, String> {
+    if suite_entry.has_two_releases() && !probe.accepts_options(OptionValues::new()) {
+        return Err("it tests an upgrade; set `old_program`, or pass --old-program".to_owned());
+    }
     if let Some(missing_feature) = suite_entry.missing_feature(probe) {
         return Err(format!("this scenario needs {missing_feature}, which the system does not declare"));
     }

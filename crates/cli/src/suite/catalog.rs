@@ -6,7 +6,7 @@
 //! favour short runs that combine features over the long ones that find the rarest bugs.
 
 use crate::project::UpgradeSupport;
-use crate::suite::probe::{FeatureProbe, OptionValues};
+use crate::suite::probe::FeatureProbe;
 use crate::suite::upgrade::UpgradeKind;
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 use whitewater_scenario::scenario::Scenario;
@@ -373,9 +373,6 @@ impl SuiteScenario {
 
     /// Describes a feature that the scenario needs and the system lacks, if there is one.
     pub(crate) fn missing_feature(&self, probe: &mut FeatureProbe) -> Option<String> {
-        if self.has_two_releases() && !probe.accepts_options(OptionValues::new()) {
-            return Some("an old release (`old_program` or --old-program)".to_owned());
-        }
         if self.forces_timeout && probe.rejects_forced_timeouts() {
             return Some("the action `timeout`".to_owned());
         }

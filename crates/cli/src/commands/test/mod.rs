@@ -80,6 +80,7 @@ pub(crate) fn test(
     let all_jobs = build_jobs(&rows, &test_args.folder.report_dir);
     let probed = system.zip(probe.as_mut());
     let suite = plan_suite(&mut rows, &suite_size, probed, &budget, &baseline, test_args, global_args);
+    check_upgrade_filters(test_args, &scenarios)?;
     if rows.is_empty() && parts.is_empty() && !test_args.regressions {
         return Err(nothing_ran(test_args, &baseline));
     }
@@ -196,6 +197,9 @@ struct SuiteSize {
 
 /// The scenarios with two releases that the product supports. There are none without an old release.
 fn upgrade_scenarios(system: &SystemEntry, global_args: &GlobalArgs) -> Vec<&'static SuiteScenario> {
+    if system.name != EXTERNAL_SYSTEM || !whitewater_systems::program::has_old_release() {
+        return Vec::new();
+    }
     let support = global_args.project.as_ref().map(|project| project.upgrade_support).unwrap_or_default();
     let mut probe = FeatureProbe::for_upgrades(system);
     let is_supported =
@@ -380,6 +384,24 @@ fn check_name_filters(test_args: &TestArgs, scenarios: &[LoadedScenario]) -> Res
         Some(word) => {
             Err(CliError::usage(format!("--only {word} matches no scenario; `test -v` lists them")))
         }
+    }
+}
+
+/// Checks that no word of `--only` asks for an upgrade in vain. Beside another word, it would give a pass.
+fn check_upgrade_filters(test_args: &TestArgs, scenarios: &[LoadedScenario]) -> Result<(), CliError> {
+    let is_in_vain = |word: &&String| {
+        let mut matches =
+            suite::all_scenarios().filter(|entry| entry.qualified_name().contains(*word)).peekable();
+        matches.peek().is_some()
+            && matches.all(SuiteScenario::has_two_releases)
+            && scenarios
+                .iter()
+                .all(|scenario| !scenario.name.contains(*word) && !file_name(&scenario.file).contains(*word))
+    };
+    match test_args.only.iter().find(is_in_vain) {
+        None => Ok(()),
+        Some(word) => Err(CliError::usage(format!("--only {word} selects an upgrade that cannot run here"))
+            .with_help("it needs `old_program`, a kind of upgrade that the project supports, and features that both releases have")),
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::outcome::items::{Item, ItemKind};
 use crate::outcome::test_report::TestReport;
 use crate::sections::exemptions::describe_cause;
-use crate::text::format::pluralize;
+use crate::text::format::{format_number, pluralize};
 use whitewater_campaign::shard::Shard;
 
 impl TestReport {
@@ -14,8 +14,11 @@ impl TestReport {
 
     pub(super) fn upgrade_coverage_line(&self) -> Option<(&'static str, String)> {
         let runs = self.upgrade_runs();
-        (runs > 0)
-            .then(|| ("tested", format!("the upgrade from the old release, in {}", pluralize(runs, "run"))))
+        let ending = match self.causes.ended_by_old_release {
+            0 => String::new(),
+            ended => format!(", of which its own failures ended {}", format_number(ended)),
+        };
+        (runs > 0).then(|| ("tested", format!("{} with the old release{ending}", pluralize(runs, "run"))))
     }
 
     /// One note for all failures of the old release, since one bug has many causes.
@@ -34,13 +37,13 @@ impl TestReport {
         ))
     }
 
-    /// An undecided item if those failures have left nothing of the upgrade test.
+    /// An undecided item if those failures have left too little of the upgrade test.
     pub(super) fn old_release_item(&self) -> Option<Item> {
         let ended_runs = Some(self.causes.ended_by_old_release).filter(|runs| *runs > 0)?;
         // Another shard may have the runs that got through.
-        (ended_runs >= self.upgrade_runs() && self.assigned_shard == Shard::WHOLE).then(|| {
+        (ended_runs > self.upgrade_runs() / 2 && self.assigned_shard == Shard::WHOLE).then(|| {
             ItemKind::Feature.named("the upgrade").undecided(
-                "the old release fails by itself, which ended every run with it; name an old release that works",
+                "the old release fails by itself, which ended most runs with it; name one that works, or list its failure as known",
                 None,
             )
         })
