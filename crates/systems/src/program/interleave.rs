@@ -105,20 +105,18 @@ impl Session for InterleavedSession {
                 return Ok(run_id);
             }
             drop(event_batch);
-            Release::ALL.into_iter().for_each(|release| self.exchange_batch(release));
+            self.exchange_batch();
         }
     }
 }
 
 impl InterleavedSession {
-    /// Sends the events that wait for a release, if any, and resumes their runs.
-    fn exchange_batch(&mut self, release: Release) {
+    /// Sends the events of the release for which more of them wait, and resumes their runs. A round trip for each release
+    /// in turn would double their number, since few runs have an old release.
+    fn exchange_batch(&mut self) {
         let mut event_batch = self.event_batch.borrow_mut();
-        if event_batch.process_error.is_some()
-            || event_batch.queues[release as usize].waiting_run_ids.is_empty()
-        {
-            return;
-        }
+        let waiting_count = |release: &Release| event_batch.queues[*release as usize].waiting_run_ids.len();
+        let release = std::cmp::max_by_key(Release::Old, Release::New, waiting_count);
         let queue = &mut event_batch.queues[release as usize];
         self.responses.clear();
         let process = self.process_link.get_or_insert_with(take_connection).peer(release);

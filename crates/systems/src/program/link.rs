@@ -121,6 +121,12 @@ pub fn has_fast_steps() -> bool {
     REGISTERED_PROGRAM.get().is_some_and(|program| program.hello.compiled && program.hello.slots > 1)
 }
 
+/// Returns true if the program declares that its messages may be handles.
+#[must_use]
+pub fn has_message_references() -> bool {
+    REGISTERED_PROGRAM.get().is_some_and(|program| program.hello.message_references)
+}
+
 thread_local! {
     static THREAD_CONNECTION: RefCell<Option<Box<RunConnection>>> = const { RefCell::new(None) };
     static DEBUGGER_PAUSE_REQUESTED: Cell<bool> = const { Cell::new(false) };

@@ -45,8 +45,8 @@ use whitewater_sim::replica::{
 use whitewater_sim::run::Simulation;
 
 pub use crate::program::link::{
-    Peer, Starter, declared_options, drawn_options, has_fast_steps, has_old_release, is_registered,
-    kit_limits, pause_at_next_event,
+    Peer, Starter, declared_options, drawn_options, has_fast_steps, has_message_references, has_old_release,
+    is_registered, kit_limits, pause_at_next_event,
 };
 pub use crate::program::protocol::schema;
 pub use crate::program::time_scale::{own_max_election_timeout, scales_clock};

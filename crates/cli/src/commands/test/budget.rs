@@ -33,8 +33,11 @@ const PROFILE_BUDGET_FACTORS: [(&str, u64); 3] = [("default", 1), ("ci", 10), ("
 /// divided by this value.
 const PROJECT_BUDGET_DIVISOR: u64 = 4;
 
-/// The same for the scenarios that upgrade from an old release.
-pub(super) const UPGRADE_BUDGET_DIVISOR: u64 = 5;
+/// The same for the scenarios that upgrade from an old release, which should add under a third to the time. Their
+/// steps cost more than others in a compiled program, whose batches they split, and in one that must serialize for them.
+pub(super) fn upgrade_budget_divisor() -> u64 {
+    if program::has_fast_steps() || program::has_message_references() { 10 } else { 6 }
+}
 
 /// The estimated number of steps per node and simulated second in a user-written scenario.
 const STEPS_PER_NODE_SECOND: u64 = 200;

@@ -15,7 +15,7 @@ use crate::campaign::part::Part;
 use crate::campaign::retry::regressions::{RegressionTarget, save_regressions};
 use crate::campaign::scope::{Scope, names_raft, reject_cluster_options};
 use crate::commands::test::baseline::{BaselineUse, measure_pace};
-use crate::commands::test::budget::{TestBudget, UPGRADE_BUDGET_DIVISOR};
+use crate::commands::test::budget::{TestBudget, upgrade_budget_divisor};
 use crate::commands::test::known_failures::record_known_failures;
 use crate::component::start_components;
 use crate::error::CliError;
@@ -335,7 +335,7 @@ fn assign_seeds(
                 }
                 (Seeds::Free(_), Some(suite_entry)) => {
                     let total_budget_shares = if suite_entry.has_two_releases() {
-                        UPGRADE_BUDGET_DIVISOR * size.upgrade_budget_shares
+                        upgrade_budget_divisor() * size.upgrade_budget_shares
                     } else {
                         size.total_budget_shares
                     };
