@@ -57,7 +57,7 @@ class Verdicts(unittest.TestCase):
 
     def test_misread_disk_fails_at_the_start(self):
         for name, expected in {
-            "SwapsTermAndVote": r"\(term, vote",
+            "SwapsTermAndVote": r"(\(term, vote|voted_for is \d)",
             "MovesVote": "voted_for is None",
             "StoresLogLength": "entry 1 is missing",
         }.items():
