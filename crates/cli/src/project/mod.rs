@@ -16,6 +16,7 @@ use crate::files::paths::file_name;
 use crate::files::read_committed_file;
 use crate::project::identity::Identity;
 use crate::project::options::AllowedValues;
+use crate::suite::UpgradeSupport;
 use crate::timeouts::Timeouts;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -76,19 +77,6 @@ pub(crate) struct Project {
     /// The byte range of each value in `text`, by dotted key such as `options.pre_vote`. Error messages
     /// use it to point at a value.
     value_spans: BTreeMap<String, Range<usize>>,
-}
-
-/// The kinds of upgrade that a product supports, besides that in which all nodes stop.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct UpgradeSupport {
-    pub(crate) rolling_upgrades: bool,
-    pub(crate) rollbacks: bool,
-}
-
-impl Default for UpgradeSupport {
-    fn default() -> Self {
-        Self { rolling_upgrades: true, rollbacks: true }
-    }
 }
 
 /// A `[profile.NAME]` table. Omitted keys keep the value of the built-in profile.

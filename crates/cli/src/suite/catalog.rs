@@ -5,9 +5,8 @@
 //! bugs, as measured in `reports/zoo.json`. An external program has a far smaller budget, so its shares
 //! favour short runs that combine features over the long ones that find the rarest bugs.
 
-use crate::project::UpgradeSupport;
 use crate::suite::probe::FeatureProbe;
-use crate::suite::upgrade::UpgradeKind;
+use crate::suite::upgrade_kinds::{UpgradeKind, UpgradeSupport};
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::replica::Limitation;

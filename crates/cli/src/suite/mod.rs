@@ -11,12 +11,14 @@ mod coverage;
 pub(crate) mod features;
 mod probe;
 mod upgrade;
+mod upgrade_kinds;
 
 pub(crate) use adapt::{adapt_to_preset, adapted_options};
 pub(crate) use baseline::BASELINE_SCENARIOS;
 pub(crate) use catalog::{SUITE_SCENARIOS, SuiteScenario};
 pub(crate) use probe::FeatureProbe;
 pub(crate) use upgrade::UPGRADE_SCENARIOS;
+pub(crate) use upgrade_kinds::UpgradeSupport;
 
 use whitewater_systems::{SYSTEMS, SystemEntry};
 

@@ -3,28 +3,8 @@
 //! A product may turn on new formats once every node is upgraded, so a rollback happens only while some node has never
 //! run the new release. Where all nodes stop, the links are ordered connections, which lose the messages in flight.
 
-use crate::project::UpgradeSupport;
 use crate::suite::catalog::{NEEDS_MEMBERSHIP_CHANGES, SuiteScenario};
-
-/// What a scenario asks of the product.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum UpgradeKind {
-    FullStop,
-    FullStopRollback,
-    Rolling,
-    RollingRollback,
-}
-
-impl UpgradeKind {
-    pub(super) fn is_supported(self, UpgradeSupport { rolling_upgrades, rollbacks }: UpgradeSupport) -> bool {
-        match self {
-            Self::FullStop => true,
-            Self::FullStopRollback => rollbacks,
-            Self::Rolling => rolling_upgrades,
-            Self::RollingRollback => rolling_upgrades && rollbacks,
-        }
-    }
-}
+use crate::suite::upgrade_kinds::UpgradeKind;
 
 macro_rules! scenario {
     ($name:literal, $kind:ident, $steps:literal, $share:literal) => {
