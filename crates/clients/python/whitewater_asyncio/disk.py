@@ -119,6 +119,8 @@ class Disk:
                 self.values[name] = b"".join(pages)
                 continue
             self.uses_files = True
+            # The first scan must notice if the Raft has already deleted it.
+            self._paths[kind, name] = 0
             os.makedirs(name if kind == "folder" else os.path.dirname(name), exist_ok=True)
             if kind == "file":
                 Path(name).write_bytes(b"".join(pages))

@@ -69,8 +69,6 @@ class PortableDisk(Disk):
         self._ranks = count(1 + max((rank for rank, _ in self._stored.values()), default=0))
         durable: Changes = {key: pages for key, (_, pages) in self._stored.items()}
         super().__init__(folder, [durable])
-        # A release that migrates its files deletes the old ones before the first scan.
-        self._paths = {key: 0 for key in durable if key[0] in ("file", "folder")}
 
     def changed_values(self) -> dict[str, str | None]:
         """Returns the pages that differ from those of the last call. None is a deletion."""
