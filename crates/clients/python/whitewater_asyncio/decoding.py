@@ -7,6 +7,7 @@ import json
 import pickle
 import re
 import sys
+from collections.abc import Mapping
 from enum import Enum
 from functools import lru_cache
 from typing import Any
@@ -80,7 +81,7 @@ def extract(message: Any, name: str = "", depth: int = 0) -> Fields:
         # Values without names: a name and a body, or the result `(term, granted)`.
         names = {str: "name", bool: "success"}
         message = {names.get(type(part), position): part for position, part in enumerate(message[:8])}
-    elif type(message) is not dict:
+    elif type(message) is not dict and type(message) is not frozendict:
         name += type(message).__name__
         message = fields_of(message)
     known, nested = _layout(*message, *map(type, message.values()))
@@ -109,8 +110,8 @@ def _layout(*keys_then_types: Any) -> tuple[list[tuple[str, Any]], list[Any]]:
     return list(known.items()), nested
 
 
-def fields_of(value: Any) -> dict[Any, Any]:
-    if isinstance(value, dict):
+def fields_of(value: Any) -> Mapping[Any, Any]:
+    if isinstance(value, (dict, frozendict)):
         return value
     if isinstance(value, _SCALARS):
         return {}

@@ -206,7 +206,7 @@ def common_prefix(old: list[Any], new: list[Any]) -> int:
 
 
 def _term_of(entry: Any) -> int:
-    term = entry.get("term") if isinstance(entry, dict) else getattr(entry, "term", None)
+    term = entry.get("term") if isinstance(entry, (dict, frozendict)) else getattr(entry, "term", None)
     if term is None and isinstance(entry, (tuple, list)) and len(entry) == 2:
         term = entry[0]
     if isinstance(term, int):

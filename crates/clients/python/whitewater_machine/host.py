@@ -284,7 +284,8 @@ class Host:
 
 def _check_selection(selected: Any, machine: object) -> None:
     """Rejects a `state=` that names something without content, such as `items` for `items()`."""
-    parts = selected.values() if type(selected) is dict else selected if type(selected) in (list, tuple) else ()
+    kind = type(selected)
+    parts = selected.values() if kind in (dict, frozendict) else selected if kind in (list, tuple) else ()
     # A selection such as `vars(machine)` includes the machine's callbacks. They are only listed as omitted.
     held = {id(value) for value in attributes(machine).values()}
     methods = [part for part in parts if inspect.isroutine(part) and id(part) not in held and id(selected) not in held]

@@ -37,8 +37,26 @@ def set_class_method(owner: type, function: Callable[..., Any]) -> None:
     modified(ctypes.py_object(owner))
 
 
+def _update_frozen(frozen: frozendict[Any, Any], values: dict[Any, Any]) -> None:
+    """Changes it in place, because a copy could not reach every holder. In CPython it is a dict followed by a hash."""
+    try:
+        import ctypes
+    except ImportError:
+        # As in `set_class_method`, the real function stays.
+        return
+    kind = type(frozen)
+    # An object's header ends with the address of its type.
+    address = ctypes.c_void_p.from_address(id(frozen) + object.__basicsize__ - ctypes.sizeof(ctypes.c_void_p))
+    assert address.value == id(kind), f"the header of a frozendict ends with {address.value}, not {id(kind)}"
+    address.value = id(dict)
+    try:
+        dict.update(frozen, values)
+    finally:
+        address.value = id(kind)
+
+
 def replace_everywhere(pairs: list[tuple[Any, Any]]) -> None:
-    """Replaces each built-in function in globals, dicts, class attributes, closures and default arguments.
+    """Replaces each built-in function in globals, dicts, frozendicts, class attributes, closures and defaults.
 
     A function that is held in a tuple or a list is left alone, which is how the caller keeps the original.
     """
@@ -59,8 +77,10 @@ def replace_everywhere(pairs: list[tuple[Any, Any]]) -> None:
                 setattr(owner, name, substitutes[vars(owner)[name]])
     for holder in holders:
         kind = type(holder)
-        if kind is dict:
-            holder.update({key: substitutes[value] for key, value in list(holder.items()) if is_stale(value)})
+        if issubclass(kind, dict):
+            dict.update(holder, {key: substitutes[old] for key, old in list(dict.items(holder)) if is_stale(old)})
+        elif issubclass(kind, frozendict):
+            _update_frozen(holder, {key: substitutes[old] for key, old in frozendict.items(holder) if is_stale(old)})
         elif kind is CellType and any(map(is_stale, gc.get_referents(holder))):
             holder.cell_contents = substitutes[holder.cell_contents]
         elif kind is FunctionType and any(map(is_stale, holder.__defaults__ or ())):

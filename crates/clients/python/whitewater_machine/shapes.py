@@ -360,7 +360,8 @@ def _is_pure(factory: Any) -> bool:
 
 
 _PURE_NAMES = frozenset(
-    "bool bytes collections Counter Decimal defaultdict deque dict float int list OrderedDict set str tuple".split()
+    "bool bytes collections Counter Decimal defaultdict deque dict float frozendict int list OrderedDict set str "
+    "tuple".split()
 )
 _EXTENSIBLE = frozenset(
     f"{kind.__module__}.{kind.__name__}"
