@@ -10,10 +10,11 @@ code keeps the real ones. `datetime`, `uuid`, `secrets`, `os.urandom`, threads a
 
 from __future__ import annotations
 
+import contextlib
 import random
 import time
 from collections.abc import Callable
-from types import ModuleType, SimpleNamespace
+from types import LazyImportType, ModuleType, SimpleNamespace
 from typing import Any
 
 from whitewater import LibraryNode, Node
@@ -125,6 +126,11 @@ def install(*modules: ModuleType) -> None:
 
     If a library has a clock function of its own, assign to it: `library.now = simulated.monotonic`.
     """
+    # A lazy import shows what it stands for only once it is loaded. The library may never use one that fails.
+    for module in modules:
+        for name in [name for name, value in vars(module).items() if type(value) is LazyImportType]:
+            with contextlib.suppress(Exception, SystemExit):
+                getattr(module, name)
     substitutes: dict[int, object] = {}
     for real, functions in _REPLACEMENTS.items():
         substitutes[id(real)] = SimpleNamespace(**{**vars(real), **functions})

@@ -15,11 +15,11 @@ IMPORTS = "import time, random as rng; from time import monotonic as clock; from
 class Probe(simulated.SimulatedNode):
     """Evaluates expressions inside a module that uses the simulated clock and randomness."""
 
-    def __init__(self, seed: int = 1, now: int = 0) -> None:
+    def __init__(self, seed: int = 1, now: int = 0, imports: str = IMPORTS) -> None:
         settings = {"node": 1, "voters": 1, "heartbeat": 1, "election_timeout": [2, 3], "options": {}}
         super().__init__({**settings, "luck": seed, "now": now, "term": 0, "log": []})
         self.library = ModuleType("library")
-        exec(IMPORTS, vars(self.library))  # noqa: S102
+        exec(imports, vars(self.library))  # noqa: S102
         simulated.install(self.library)
 
     def request(self, command: str, read_only: bool) -> None:
@@ -35,6 +35,11 @@ class Tests(unittest.TestCase):
         real = time.monotonic
         self.assertEqual(Probe().at(3, "clock(), time.perf_counter(), time.time()"), (3, 3, 1_700_000_003))
         self.assertIs(time.monotonic, real)
+
+    def test_lazy_imports_equal_eager_ones(self) -> None:
+        readings = "clock(), time.time(), rng.random(), uniform(0, 1)"
+        lazy = Probe(imports=f"lazy import absent; lazy {IMPORTS.replace('; ', '; lazy ')}")
+        self.assertEqual(lazy.at(3, readings), Probe().at(3, readings))
 
     def test_sleep_advances_one_clock_without_drift(self) -> None:
         node = Probe()

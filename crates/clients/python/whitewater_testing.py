@@ -245,11 +245,12 @@ def _current_test() -> tuple[Path, str]:
 
 
 def _interpreter_settings() -> dict[str, str]:
-    """The environment variables that stand for the interpreter's options -O, -W and -X dev."""
+    """The environment variables that stand for the interpreter's options -O, -W, -X dev and -X lazy_imports."""
     values = {
         "PYTHONOPTIMIZE": sys.flags.optimize,
         "PYTHONWARNINGS": ",".join(sys.warnoptions),
         "PYTHONDEVMODE": int(sys.flags.dev_mode),
+        "PYTHON_LAZY_IMPORTS": "all" if sys.get_lazy_imports() == "all" else "",
     }
     return {name: str(value) for name, value in values.items() if value}
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import gc
+import importlib
 import io
 import logging
 import os
@@ -20,6 +21,7 @@ from typing import TYPE_CHECKING, Any
 
 from whitewater_machine import randomness
 from whitewater_machine.clock import Clock
+from whitewater_machine.lazy_imports import resolve_lazy_imports
 from whitewater_machine.patching import Substitute, replace_everywhere
 
 from .endpoints import USE_ENDPOINTS, Loop, choose_address
@@ -67,13 +69,19 @@ class Sandbox:
             os.chdir(self._folder)
         if node.modules:
             sys.modules.update(node.modules)
+            for (package, name), module in node.submodules.items():
+                vars(package)[name] = module
         self._module_count = len(sys.modules)
 
     def leave(self, node: AsyncioNode) -> None:
         if len(sys.modules) > self._module_count:
             self._claim_modules(node)
-        for name in node.modules:
-            del sys.modules[name]
+        if node.modules:
+            for name in node.modules:
+                del sys.modules[name]
+            # Otherwise `from package import module` would find this node's copy in a shared package.
+            for package, name in node.submodules:
+                vars(package).pop(name, None)
         self._steps += 1
         if self._steps % _STEPS_PER_COLLECTION == 0:
             gc.collect(0)
@@ -81,15 +89,15 @@ class Sandbox:
 
     def _claim_modules(self, node: AsyncioNode) -> None:
         """What a node imports from the project is its own, so globals are neither shared nor survive a crash."""
+        # The interpreter has one record of lazy submodules for all nodes, so none may be left for a later step.
+        resolve_lazy_imports(self._module_count, is_in_project)
         for name, module in list(islice(sys.modules.items(), self._module_count, None)):
             if is_in_project(module):
                 node.modules[name] = module
-        for name in node.modules:
-            # Otherwise `from package import module` would find this node's copy in a shared package.
+        for name, module in node.modules.items():
             package, _, child = name.rpartition(".")
             if package in sys.modules and package not in node.modules:
-                vars(sys.modules[package]).pop(child, None)
-        _patch_aiohttp()
+                node.submodules[sys.modules[package], child] = module
 
     def reset(self, nodes: list[AsyncioNode]) -> None:
         """Ends a run's tasks now. Left to the garbage collector, their `finally` blocks would run in another node."""
@@ -135,7 +143,9 @@ class Sandbox:
         sys.set_asyncgen_hooks(self._adopt_generator, self._close_generator)
         with contextlib.suppress(ImportError):
             _shorten_sqlite_logs()
-        _patch_aiohttp()
+        with contextlib.suppress(ImportError):
+            # aiohttp connects through this, perhaps in the very step that loads it.
+            _patch(importlib.import_module("aiohappyeyeballs"), "start_connection", choose_address)
         # A log file is not state, and pytest's handlers would keep every record of the campaign.
         _patch(logging.FileHandler, "_open", lambda _: io.StringIO())
         _patch(logging.FileHandler, "handle", lambda handler, record: print(handler.format(record)))
@@ -266,11 +276,6 @@ def _shorten_sqlite_logs() -> None:
         return connection
 
     _patch(sqlite3, "connect", connect)
-
-
-def _patch_aiohttp() -> None:
-    if "aiohappyeyeballs" in sys.modules:
-        _patch(sys.modules["aiohappyeyeballs"], "start_connection", choose_address)
 
 
 def _loggers() -> list[logging.Logger]:

@@ -8,6 +8,7 @@ from types import CodeType
 from typing import Any
 
 from whitewater import play
+from whitewater_machine.lazy_imports import resolve_lazy_imports
 
 from .adapter import Adapter
 from .choices import CHOICES
@@ -55,6 +56,8 @@ def serve(
     """
     if not 0 < max_election_timeout < 100:
         raise ValueError(f"max_election_timeout is {max_election_timeout}; pass seconds, above 0 and below 100")
+    # A module that the nodes share must not come to refer to one that the first of them has loaded for itself.
+    resolve_lazy_imports()
     warn_of_shared_state(adapter_class)
     AsyncioNode.adapter_class = adapter_class
     AsyncioNode.max_election_timeout = max_election_timeout

@@ -8,6 +8,7 @@ from typing import Any
 
 from . import server
 from .host import Definition
+from .lazy_imports import resolve_lazy_imports
 from .plain import check_functions, constructor, default_name, names
 from .randomness import Random
 
@@ -39,6 +40,7 @@ def serve_consumer[M](
         from . import syncobj
     except ModuleNotFoundError as error:
         sys.exit(f"serve_consumer: {error}; run `pip install pysyncobj==0.3.17`")
+    resolve_lazy_imports()
     syncobj.disconnect()
     build = constructor(new)
     definition = Definition(

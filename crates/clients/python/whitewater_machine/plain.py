@@ -15,6 +15,7 @@ from .calls import required_parameters, with_entry
 from .env import Env
 from .errors import UsageError
 from .host import Definition, Message
+from .lazy_imports import resolve_lazy_imports
 from .randomness import Random
 
 
@@ -74,6 +75,7 @@ def serve[M](
     excludes: what your library or your deployment never does. `whitewater schema machine` lists the names.
     """
     check_functions(new=new, command=command)
+    resolve_lazy_imports()
     if applied and not durable:
         sys.exit("serve: applied= is only for a machine that keeps files; pass durable=True as well")
     if not snapshots and (snapshot or restore):

@@ -59,6 +59,27 @@ class StateTest(unittest.TestCase):
         for selection in ("{}.items", "(1, {}.items)", "{'a': {}.items}", "__import__('threading').Lock()"):
             self.assertIn("never compared", start(f"state=lambda box: {selection}")["error"])
 
+    def test_frozendict_is_selected_like_a_dict(self) -> None:
+        self.assertIn("never compared", start("state=lambda box: frozendict(a={}.items)").get("error", ""))
+
+    def test_reading_a_frozen_default_changes_no_state(self) -> None:
+        for kind in ("dict", "frozendict"):
+            source = f"import collections\napply = lambda *_: (it := collections.defaultdict({kind}), it['a'])[0]\n"
+            self.assertEqual(result(source), {}, kind)
+
+    def test_lazily_imported_machine_equals_an_eager_one(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            Path(folder, "shop").mkdir()
+            Path(folder, "shop/till.py").write_text("class Till: prices = {'a': 1}")
+            source = f"""
+                import sys
+                sys.path.append({folder!r})
+                lazy import absent.part, shop.till
+                serve(lambda: shop.till.Till(), print, apply=print, snapshots=False)
+            """
+            lazy = talk(source, START)
+            self.assertEqual(lazy, talk(source.replace("lazy import absent.part,", "import"), START))
+
     def test_unmatched_omit_is_mentioned(self) -> None:
         self.assertEqual([note.split()[0] for note in start("omit=['typo']")["omitted"]], ["typo"])
         self.assertNotIn("omitted", start(""))
@@ -72,6 +93,10 @@ class StateTest(unittest.TestCase):
         for new, name in (("Box(str(env))", "Box"), ("queue.Queue(env.node)", "Queue")):
             hello = talk(f"import queue\nserve(lambda env: {new}, print)", {"call": "hello", "protocol": 1})
             self.assertEqual(hello[0]["name"], name)
+
+    def test_machine_is_named_after_a_lazily_imported_class(self) -> None:
+        hello = talk("lazy import queue\nserve(lambda: queue.Queue(), print)", {"call": "hello", "protocol": 1})
+        self.assertEqual(hello[0]["name"], "Queue")
 
 
 class ClockTest(unittest.TestCase):
@@ -94,6 +119,25 @@ class ClockTest(unittest.TestCase):
                 ]
         """)
         self.assertEqual(readings, [NOW] * 13)
+
+    def test_clock_in_any_kind_of_dict_shows_the_request_time(self) -> None:
+        readings = result("""
+            import collections, time
+            class Frozen(frozendict): pass
+            kinds = dict, collections.OrderedDict, frozendict, Frozen
+            TABLES = tuple(kind(now=time.time) for kind in kinds)
+            def apply(box, command):
+                return [table["now"]() for table, kind in zip(TABLES, kinds) if type(table) is kind]
+        """)
+        self.assertEqual(readings, [NOW] * 4)
+
+    def test_lazily_imported_sqlite_shows_the_request_time(self) -> None:
+        now = result("""
+            lazy import sqlite3
+            def apply(box, command):
+                return int(sqlite3.connect(":memory:").execute("SELECT strftime('%s')").fetchone()[0])
+        """)
+        self.assertEqual(now, NOW)
 
     def test_types_and_pickles_are_unchanged(self) -> None:
         checks = result("""
