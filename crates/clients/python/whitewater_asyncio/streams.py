@@ -121,7 +121,8 @@ class Stream(asyncio.Transport):
     def end_after_crash(self, network: Network) -> None:
         """`network` is that of the node's next process."""
         other = self._other
-        if other and other._is_open() and other._protocol and network.node.choices.happens("eof_at_exit", 3 / 4):
+        is_connected = other is not None and other._is_open() and other._protocol is not None
+        if other and is_connected and network.node.choices.happens("eof_at_exit", 3 / 4):
             self._has_exited = True
             network.streams[self] = None
             self._signal(network, "TcpClose", other._on_exit)
@@ -194,7 +195,10 @@ class Stream(asyncio.Transport):
             self.reset_peer(network)
 
     def _deliver(self) -> None:
-        if not self.is_reading() or self._has_received_eof or not self._protocol or self._delivered not in self._held:
+        # A protocol that has a length, as aiohttp's does, may be false.
+        if self._protocol is None or self._has_received_eof:
+            return
+        if not self.is_reading() or self._delivered not in self._held:
             return
         segment = self._take_segments()
         data, choices = segment.data, self._node.choices

@@ -136,7 +136,7 @@ class WireStream(Stream):
     def end_after_peer_start(self) -> None:
         # The announcement may be a late one, and the other end alive.
         self.reset_peer(self._network)
-        if self._protocol and self._node.choices.happens("eof_at_exit", 3 / 4):
+        if self._protocol is not None and self._node.choices.happens("eof_at_exit", 3 / 4):
             self._on_exit(self._network)
         else:
             self._on_reset(self._network)

@@ -293,6 +293,24 @@ async def buffered_protocol(peer):
 
 
 @program
+async def protocol_that_is_false(peer):
+    received = asyncio.get_running_loop().create_future()
+
+    # So is aiohttp's, while its queue of responses is empty.
+    class Empty(asyncio.Protocol):
+        def __len__(self):
+            return 0
+
+        def data_received(self, data):
+            if not received.done():
+                received.set_result(bool(data))
+
+    transport, _ = await asyncio.get_running_loop().create_connection(Empty, *peer)
+    transport.write(b"x")
+    return await asyncio.wait_for(received, 1)
+
+
+@program
 async def datagram_to_a_list(_):
     (transport, events, _), (_, _, address) = await datagram_endpoint(), await datagram_endpoint()
     transport.sendto(b"x", list(address))
