@@ -67,6 +67,8 @@ func (n *node) ignores(message *raftpb.Message, now time.Duration) bool {
 	switch message.GetType() {
 	case raftpb.MsgReadIndex:
 		return n.refusesReads()
+	case raftpb.MsgTransferLeader:
+		return n.leads() && n.refusesTransfer(now)
 	case raftpb.MsgVote, raftpb.MsgPreVote:
 		return n.mayHaveForgottenLease(now)
 	default:

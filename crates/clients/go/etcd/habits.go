@@ -18,6 +18,10 @@ type habits struct {
 	sendsFirst, appliesFirst bool
 	// advancesFirst calls Advance before commands are applied.
 	advancesFirst bool
+	// drainsApply applies the waiting entries before a snapshot is restored. Otherwise they are skipped.
+	drainsApply bool
+	// syncsCommit makes the commit index durable before a change is applied, so that a restart cannot undo the change.
+	syncsCommit bool
 	// slowApply is the longest wait of a snapshot or a configuration. Commands wait for less.
 	slowApply time.Duration
 	// trailingEntries stay in the library's storage after a snapshot.
@@ -31,7 +35,11 @@ type habits struct {
 
 	// autoLeave lets the library leave the joint configurations that this node proposes.
 	autoLeave bool
-	forwards  bool
+	// legacyChanges proposes a change of one node as a ConfChange, as etcd's server does, and not as a ConfChangeV2.
+	legacyChanges bool
+	// validatesChanges is DisableConfChangeValidation: the application proposes no change too early.
+	validatesChanges bool
+	forwards         bool
 	// reportsUnreachable, reportsSnapshots and forgetsLeader stand for a transport that tells the library what it believes.
 	reportsUnreachable, reportsSnapshots, forgetsLeader bool
 }
@@ -40,6 +48,7 @@ var habitOptions = []string{
 	"plain", "async_writes", "background_sync", "send_first", "apply_first", "advance_first", "slow_apply",
 	"trailing_entries", "entries_per_append", "entries_per_apply", "max_in_flight", "inflight_bytes", "uncommitted_bytes",
 	"auto_leave", "forward", "report_unreachable", "report_snapshots", "forget_leader", "delay_snapshots",
+	"drain_apply", "sync_commit", "legacy_changes", "own_validation",
 }
 
 const (
@@ -85,6 +94,10 @@ func drawHabits(start *whitewater.Start, entrySize uint64, checksQuorum bool, gu
 		reportsSnapshots:   draw("report_snapshots", 0, 1) != 0,
 		forgetsLeader:      draw("forget_leader", 0, 1) != 0,
 		delaysSnapshots:    draw("delay_snapshots", 0, 0, 1) != 0,
+		drainsApply:        draw("drain_apply", 1, 0) != 0,
+		syncsCommit:        draw("sync_commit", 1, 0) != 0,
+		legacyChanges:      draw("legacy_changes", 0, 1) != 0,
+		validatesChanges:   draw("own_validation", 0, 0, 1) != 0,
 	}
 	// With CheckQuorum, ForgetLeader exists to break `stays_with_leader`, which would then need a waiver.
 	if checksQuorum {

@@ -55,7 +55,7 @@ func (l *writtenLog) replaceSuffix(entries []*raftpb.Entry) (converted []whitewa
 		if !isChange(entry) {
 			continue
 		}
-		next := l.latest().after(changeIn(entry))
+		next := l.latest().after(changeIn(entry).AsV2())
 		l.changes = append(l.changes, loggedChange{entry.GetIndex(), next})
 		if payloads == nil {
 			payloads = make([]string, len(entries))

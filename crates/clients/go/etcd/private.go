@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"log"
 	"reflect"
 	"unsafe"
@@ -75,6 +76,22 @@ func address[T any](owner reflect.Value, name string) *T {
 		log.Fatalf("the field %s is a %s; correct its type in private.go", name, value.Type())
 	}
 	return (*T)(unsafe.Pointer(value.UnsafeAddr()))
+}
+
+// checkStatus compares what the library's API reports with the fields.
+func (f *privateFields) checkStatus(raw *raft.RawNode) {
+	status := raw.Status()
+	for _, basic := range []raft.BasicStatus{status.BasicStatus, raw.BasicStatus()} {
+		got := [...]uint64{basic.GetTerm(), basic.GetCommit(), basic.Applied, basic.Lead, basic.LeadTransferee, uint64(basic.RaftState)}
+		if want := [...]uint64{*f.term, *f.committed, *f.applied, *f.leader, *f.transferee, uint64(*f.role)}; got != want {
+			panic(fmt.Sprintf("the status has the term, commit, applied, leader, transfer target and role %v, not %v", got, want))
+		}
+	}
+	for id, want := range *f.progress {
+		if got := status.Progress[id]; *f.role == raft.StateLeader && (got.Match != want.Match || got.Next != want.Next) {
+			panic("the status has another matchIndex or nextIndex than the leader")
+		}
+	}
 }
 
 // unhandedEntries returns the entries that the next Ready will have.

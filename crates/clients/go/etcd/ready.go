@@ -95,7 +95,8 @@ func (n *node) dispatch(ready *raft.Ready, hasChange bool, do *whitewater.Effect
 		switch {
 		case message.GetTo() == raft.LocalAppendThread:
 			stored := readyOf(message)
-			stored.MustSync = ready.MustSync
+			// Config.AsyncStorageWrites: a write that has responses must be durable, even that of a commit index.
+			stored.MustSync = ready.MustSync || len(message.Responses) > 0 && !raft.IsEmptyHardState(stored.HardState)
 			n.queueWrite(n.writeReady(stored, do), func(do *whitewater.Effects) {
 				n.store(stored)
 				n.sendAll(heldVotes, do)
@@ -198,6 +199,10 @@ func (n *node) applyWaitingEntries(do *whitewater.Effects) {
 }
 
 func (n *node) apply(entries []*raftpb.Entry, do *whitewater.Effects) {
+	// A snapshot may have overtaken these entries. See habits.drainsApply.
+	for len(entries) > 0 && entries[0].GetIndex() <= n.applied {
+		entries = entries[1:]
+	}
 	if len(entries) == 0 {
 		return
 	}
@@ -206,8 +211,10 @@ func (n *node) apply(entries []*raftpb.Entry, do *whitewater.Effects) {
 	for i, entry := range entries {
 		n.applied, n.appliedTerm = entry.GetIndex(), entry.GetTerm()
 		if isChange(entry) {
-			n.beginRecord(do)
-			n.sync(do)
+			if n.habits.syncsCommit {
+				n.beginRecord(do)
+				n.sync(do)
+			}
 			n.active = fromConfState(n.raw.ApplyConfChange(changeIn(entry)))
 		} else if n.takeClient(entry.Data) {
 			do.Reply(commands[i].Command, n.applied)

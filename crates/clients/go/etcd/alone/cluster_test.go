@@ -8,6 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 )
 
 type node struct {
@@ -63,7 +64,11 @@ func (n *node) takeMessages() (messages []*raftpb.Message) {
 		}
 		must(n.storage.Append(ready.Entries))
 		for _, entry := range ready.CommittedEntries {
-			if len(entry.Data) > 0 {
+			if entry.GetType() == raftpb.EntryConfChangeV2 {
+				change := &raftpb.ConfChangeV2{}
+				must(proto.Unmarshal(entry.Data, change))
+				n.ApplyConfChange(change)
+			} else if len(entry.Data) > 0 {
 				n.applied = append(n.applied, string(entry.Data))
 			}
 		}
@@ -79,7 +84,10 @@ func (n *node) takeMessages() (messages []*raftpb.Message) {
 func deliver(from *node, receivers ...*node) (count int) {
 	for _, message := range from.takeMessages() {
 		if i := slices.IndexFunc(receivers, func(n *node) bool { return n.config.ID == message.GetTo() }); i >= 0 {
-			must(receivers[i].Step(message))
+			// A leader refuses the replies of a node that it has removed.
+			if err := receivers[i].Step(message); err != raft.ErrStepPeerNotFound {
+				must(err)
+			}
 			count++
 		}
 	}
