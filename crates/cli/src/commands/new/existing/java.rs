@@ -164,15 +164,15 @@ impl<'a> Build<'a> {
                 "{} uses TestNG, but the test needs JUnit",
                 self.root.display()
             ))
-            .with_help("add JUnit 4 or 5 to the dependencies, and run this again; nothing was changed"));
+            .with_help("add JUnit 4, 5 or 6 to the dependencies, and run this again; nothing was changed"));
         }
         if junit.is_some_and(|text| !text.contains("jupiter") && !has_word(text, "useJUnitPlatform")) {
             return Ok(("org.junit.Test", None));
         }
         let note = if junit.is_none() {
-            Some("the test needs JUnit 5, which the build files do not name")
+            Some("the test needs JUnit 5 or 6, which the build files do not name")
         } else if !self.is_maven && !self.text.contains("useJUnit") {
-            Some("Gradle runs a test of JUnit 5 only with `useJUnitPlatform()`")
+            Some("Gradle runs a test of JUnit 5 or 6 only with `useJUnitPlatform()`")
         } else {
             None
         };
