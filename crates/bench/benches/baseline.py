@@ -47,7 +47,7 @@ def build_systems(whitewater: Path, folder: Path) -> dict[str, list[str]]:
         "node": ["--system=whitewater"],
         "service API": ["--system=whitewater-service"],
         "etcd's raft 3.7.0": ["--program=./etcd-raft", "--set=system.program.plain=1"],
-        "hashicorp/raft 1.7.3": ["--program=hashicorp/raft-sim"],
+        "hashicorp/raft 1.8.0": ["--program=hashicorp/raft-sim", "--set=system.program.plain=1"],
         **{f"{name} {versions[name]}": [f"--system={name}"] for name in ("raft-rs", "openraft")},
     }
 

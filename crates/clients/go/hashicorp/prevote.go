@@ -9,6 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// This file has what needs version 1.7 or later: PreVote, and two older features that 1.1.2 lacks.
+
 func init() {
 	options = append(options, "pre_vote")
 	codec.Types["RequestPreVote"] = raft.RequestPreVoteRequest{}
@@ -17,6 +19,20 @@ func init() {
 
 func configurePreVote(p *goroutines.Process, c *raft.Config) {
 	c.PreVoteDisabled = p.Option("pre_vote", 1) == 0
+}
+
+func (s *server) configureBatching() { s.config.BatchApplyCh = s.habits.batchesRequests }
+
+// reload alternates between the configured number of trailing logs and a higher one.
+func (s *server) reload() {
+	const extraLogs = 5
+	settings := s.raft.ReloadableConfig()
+	if settings.TrailingLogs == s.config.TrailingLogs {
+		settings.TrailingLogs += extraLogs
+	} else {
+		settings.TrailingLogs = s.config.TrailingLogs
+	}
+	must(s.raft.ReloadConfig(settings))
 }
 
 func (t *transport) RequestPreVote(

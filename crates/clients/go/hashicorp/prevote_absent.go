@@ -11,7 +11,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Versions before 1.7 have no PreVote.
+// Versions before 1.7 have no PreVote. The options `batch_requests` and `reload` have no effect on them.
+
+func (*server) configureBatching() {}
+
+func (*server) reload() {}
 
 func configurePreVote(*goroutines.Process, *raft.Config) {}
 

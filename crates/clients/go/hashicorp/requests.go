@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	ww "whitewater"
@@ -9,13 +10,22 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// requestsPerReload is the number of requests after which an operator reloads the node's settings.
+const requestsPerReload = 16
+
 func (s *server) Request(command string, readOnly bool) {
+	if s.requests++; s.habits.reloads && s.requests%requestsPerReload == 0 {
+		s.reload()
+	}
 	if readOnly && s.process.Option("read_index", 0) == 1 && s.confirmRead() {
 		s.process.Do.Answer(command)
 		return
 	}
-	future := s.raft.Apply([]byte(command), 0)
+	future := s.raft.Apply([]byte(command), s.habits.enqueueTimeout)
 	if err := future.Error(); err == nil {
+		if future.Response() != future.Index() {
+			panic("a future has another response than the FSM gave for its entry")
+		}
 		s.process.Do.Reply(command, future.Index())
 	} else if isRejection(err) {
 		s.process.Do.Refuse(command, nodeOf(s.raft.Leader()))
@@ -38,7 +48,7 @@ func isRejection(err error) bool {
 func (s *server) Transfer(to int) {
 	term := *s.private.term
 	leads := func() bool { return s.raft.State() == raft.Leader && *s.private.term == term }
-	err := s.raft.LeadershipTransferToServer(serverID(to), address(to)).Error()
+	err := s.transfer(to).Error()
 	// Older versions return as soon as the target has received TimeoutNow.
 	if err == nil && leads() {
 		time.Sleep(s.config.ElectionTimeout)
@@ -51,6 +61,15 @@ func (s *server) Transfer(to int) {
 	default:
 		s.process.Do.Transferred(to, ww.Done)
 	}
+}
+
+// transfer lets the library choose the target if there is no other choice.
+func (s *server) transfer(to int) raft.Future {
+	voters := toMembers(*s.private.latest).Voters
+	if self := s.process.Start.Node; to != self && len(voters) == 2 && slices.Contains(voters, to) && slices.Contains(voters, self) {
+		return s.raft.LeadershipTransfer()
+	}
+	return s.raft.LeadershipTransferToServer(serverID(to), address(to))
 }
 
 // SnapshotRequested ignores the error with which the library declines, as it does before the first entry is applied.
@@ -71,14 +90,15 @@ func (s *server) ChangeMembers(want ww.Members) {
 }
 
 func (s *server) change(step *ww.ChangeStep, previousIndex uint64) raft.Future {
+	timeout := s.habits.enqueueTimeout
 	switch id := serverID(step.Node); step.Kind {
 	case ww.AddLearner:
-		return s.raft.AddNonvoter(id, address(step.Node), previousIndex, 0)
+		return s.raft.AddNonvoter(id, address(step.Node), previousIndex, timeout)
 	case ww.Demote:
-		return s.raft.DemoteVoter(id, previousIndex, 0)
+		return s.raft.DemoteVoter(id, previousIndex, timeout)
 	case ww.Remove:
-		return s.raft.RemoveServer(id, previousIndex, 0)
+		return s.raft.RemoveServer(id, previousIndex, timeout)
 	default:
-		return s.raft.AddVoter(id, address(step.Node), previousIndex, 0)
+		return s.raft.AddVoter(id, address(step.Node), previousIndex, timeout)
 	}
 }

@@ -65,6 +65,8 @@ func (s snapshot) meta() *raft.SnapshotMeta {
 	}
 }
 
+func (s snapshot) open() io.ReadCloser { return io.NopCloser(strings.NewReader(s.Data)) }
+
 func (s *store) List() (all []*raft.SnapshotMeta, _ error) {
 	for _, stored := range s.durable.snapshots {
 		all = append(all, stored.meta())
@@ -75,7 +77,7 @@ func (s *store) List() (all []*raft.SnapshotMeta, _ error) {
 func (s *store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	for _, stored := range s.durable.snapshots {
 		if stored.ID == id {
-			return stored.meta(), io.NopCloser(strings.NewReader(stored.Data)), nil
+			return stored.meta(), stored.open(), nil
 		}
 	}
 	return nil, nil, fmt.Errorf("no snapshot %s", id)
@@ -105,8 +107,11 @@ func (s *sink) Write(data []byte) (int, error) {
 }
 
 func (s *sink) Close() error {
+	// The snapshot may end after the FSM's last command, with a barrier or a configuration.
+	data, err := json.Marshal(s.snapshot.shown())
+	must(err)
+	s.snapshot.Data = string(data)
 	if s.store.process.Start.Portable {
-		var err error
 		s.snapshot.Meta, err = json.Marshal(s.snapshot.meta())
 		must(err)
 	}

@@ -33,7 +33,8 @@ type store struct {
 	// shown is a buffer for the log that write passes on.
 	shown []ww.Entry
 	// isBooting is true during NewRaft.
-	isBooting bool
+	isBooting   bool
+	isMonotonic bool
 }
 
 // contents is immutable, except that the log may be appended to.
@@ -46,8 +47,8 @@ type contents struct {
 	snapshotWrites int
 }
 
-func openStore(p *goroutines.Process) *store {
-	s := &store{process: p, retained: p.RetainedEntries(), isBooting: true}
+func openStore(p *goroutines.Process, isMonotonic bool) *store {
+	s := &store{process: p, retained: p.RetainedEntries(), isBooting: true, isMonotonic: isMonotonic}
 	c, disk := contents{values: map[string]string{}}, p.Disk()
 	for _, stored := range p.Do.StoredEntries() {
 		c.log = append(c.log, ww.IndexedEntry{Index: stored.Index, Entry: stored.Entry})
@@ -170,8 +171,7 @@ func (s *store) SetUint64(key []byte, value uint64) error {
 	return s.Set(key, strconv.AppendUint(nil, value, 10))
 }
 
-// IsMonotonic makes the library clear the log after it installs a snapshot, as it does for raft-wal.
-func (s *store) IsMonotonic() bool { return s.process.Option("monotonic_store", 0) == 1 }
+func (s *store) IsMonotonic() bool { return s.isMonotonic }
 
 func (s *store) FirstIndex() (uint64, error) { return s.indexAt(0), nil }
 func (s *store) LastIndex() (uint64, error)  { return s.indexAt(len(s.durable.log) - 1), nil }

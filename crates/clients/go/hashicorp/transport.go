@@ -18,6 +18,7 @@ type transport struct {
 	timeout     time.Duration
 	consumer    chan raft.RPC
 	onHeartbeat func(raft.RPC)
+	hasFastPath bool
 	// stateSize is the simulated size of a snapshot, or 0 in a scenario without capacity.
 	stateSize uint64
 	// answered has, by node, the time at which the last RPC that it has answered was sent.
@@ -37,11 +38,11 @@ func (e peerError) Error() string { return "peer: " + string(e) }
 
 var errTimeout = errors.New("i/o timeout")
 
-func newTransport(p *goroutines.Process, heartbeatTimeout time.Duration) *transport {
+func newTransport(p *goroutines.Process, heartbeatTimeout time.Duration, hasFastPath bool) *transport {
 	timeout := heartbeatTimeout * time.Duration(p.Option("rpc_timeout", 2))
 	_, stateSize := p.Do.Sizes()
 	return &transport{
-		process: p, timeout: timeout, consumer: make(chan raft.RPC),
+		process: p, timeout: timeout, consumer: make(chan raft.RPC), hasFastPath: hasFastPath,
 		stateSize: stateSize, answered: make([]time.Time, p.Start.Voters+1),
 	}
 }
@@ -142,7 +143,7 @@ func (t *transport) Serve(_ int, request any) (any, ww.Message) {
 		rpc.Command = preVoteCommand(request)
 	}
 	// NetworkTransport handles a heartbeat on the connection's goroutine, so that a slow disk cannot delay it.
-	if isHeartbeat && t.process.Option("heartbeat_fast_path", 1) == 1 {
+	if isHeartbeat && t.hasFastPath {
 		t.onHeartbeat(rpc)
 	} else {
 		t.consumer <- rpc
