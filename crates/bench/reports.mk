@@ -1,7 +1,7 @@
 # The targets that write the files in reports/. The Makefile includes this file, so paths start at the repository's root.
 FIGURE_8 := scenarios/paper/figure-8.json --bug commits-older-term
 
-.PHONY: zoo mutants released-bugs samples availability paper bench bench-baseline bench-grid bench-commands bench-machines bench-stores bench-service bench-capacity bench-deployments bench-file-systems
+.PHONY: zoo mutants released-bugs reach samples availability paper bench bench-baseline bench-grid bench-commands bench-machines bench-stores bench-service bench-capacity bench-deployments bench-file-systems
 
 ##@ Reports
 zoo: ## detect and shrink every planted bug, and write the report
@@ -13,6 +13,9 @@ mutants: ## test mechanical mutants of the C example and of etcd's raft, and wri
 released-bugs: ## test earlier releases of other libraries, and write the report; needs Python, Go and three CPU hours
 	cargo build --release --package whitewater-cli
 	python3 crates/bench/benches/released_bugs $(TARGET)/release/whitewater $(TARGET)/released-bugs --report reports/released-bugs.md
+reach: ## measure how much of each library its adapter drives, and write the report; REACH=etcd selects one; needs Python and Go
+	cargo build --release --package whitewater-cli
+	python3 crates/bench/benches/reach $(TARGET)/release/whitewater $(REACH) --report reports/reach.md
 samples: ## the sample pages and exports
 	-$(WHITEWATER) fuzz scenarios/campaign/default.json --seeds 30 --bug commits-older-term -q
 	$(WHITEWATER) report reports -o reports/samples/campaign.html

@@ -39,7 +39,7 @@ Each goes to the library's own tests, and to `whitewater test --fail-fast` with 
 | Whitewater passes | {theirs} | {neither} |
 
 The blind result for seed 1 was 92 of 150, against 121 for etcd's tests. Two more fail because the adapter also proposes membership changes too early.
-The default profile [covers](../crates/whitewater/docs/kits/etcd-raft.md) 85% of the statements in these files, measured once; most of the rest are panics, errors and `String` methods.
+[Another report](reach.md#etcds-raft) has the share of these files that the default profile runs.
 """
 
 
