@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"reflect"
+	"strconv"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -12,8 +13,13 @@ import (
 
 // In a test of upgrades, another release reads the messages and the disk, so they have the library's protobuf bytes.
 
-// The named values of such a run.
-const hardStateValue, snapshotValue = "hard_state", "snapshot"
+// hardStateValue and snapshotValue name the values of such a run.
+const hardStateValue = "hard_state"
+
+// A partial write can keep a snapshot and lose its value, which must not be mistaken for that of an earlier snapshot.
+func snapshotValue(snapshot *raftpb.Snapshot) string {
+	return "snapshot " + strconv.FormatUint(snapshot.GetMetadata().GetIndex(), 10)
+}
 
 func marshal(message proto.Message) []byte {
 	data, err := proto.Marshal(message)
@@ -71,7 +77,7 @@ func checkValues(start *whitewater.Start, snapshot *raftpb.Snapshot, values map[
 		must(proto.Unmarshal(data, state))
 		checkRecovery("the term and vote", []any{state.GetTerm(), state.GetVote()}, []any{start.Term, uint64(start.Vote)})
 	}
-	if data, ok := values[snapshotValue]; ok {
+	if data, ok := values[snapshotValue(snapshot)]; ok {
 		stored := &raftpb.Snapshot{}
 		must(proto.Unmarshal(data, stored))
 		checkRecovery("the snapshot", snapshotFields(stored), snapshotFields(snapshot))
