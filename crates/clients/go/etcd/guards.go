@@ -25,11 +25,14 @@ func (n *node) refusesSnapshots() bool {
 
 // window is the highest limit on messages in flight. A large window of small messages makes a storm if they are reordered.
 func (g guards) window(bytesPerAppend uint64) int {
-	const smallWindow, smallMessageBytes = 8, 4 * encodedEntryBytes
-	if g.isOn && bytesPerAppend <= smallMessageBytes {
-		return smallWindow
+	switch entries := bytesPerAppend / encodedEntryBytes; {
+	case g.isOn && entries <= 4:
+		return 8
+	case g.isOn && entries <= 8:
+		return 64
+	default:
+		return maxInflightMessages
 	}
-	return maxInflightMessages
 }
 
 // refusesReads is true on a new leader that is the only voter. The library would not wait for its first commit.

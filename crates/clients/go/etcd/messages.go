@@ -61,6 +61,9 @@ func (n *node) described(message *raftpb.Message) whitewater.Message {
 		sent.Kind, sent.Term = "PreVote", *n.inner.term
 	case raftpb.MsgPreVoteResp:
 		sent.Kind, sent.Term = "PreVoteReply", *n.inner.term
+	case raftpb.MsgTransferLeader:
+		// Like a forwarded proposal, it promises nothing, so the library sends it before its term is durable.
+		sent.Kind, sent.Term = "TransferLeader", 0
 	default:
 		sent.Kind = whitewater.Kind(strings.TrimPrefix(kind.String(), "Msg"))
 	}
