@@ -21,6 +21,7 @@
 //! | Membership changes | [`check::membership::Membership`](crate::check::membership::Membership) |
 //! | Quorums other than majorities | [`check::membership::QuorumSizes`](crate::check::membership::QuorumSizes) |
 //! | A library with its own election deadline | [`sim::replica::ElectionTimer`](crate::sim::replica::ElectionTimer) |
+//! | Options that `whitewater test` should vary | [`sim::replica::DrawnOption`](crate::sim::replica::DrawnOption) |
 //! | No persistence yet, or a minimum size | [`sim::replica::Limitation`](crate::sim::replica::Limitation) |
 //! | Deterministic random numbers | [`sim::draws::mix`](crate::sim::draws::mix) |
 

@@ -138,8 +138,9 @@ impl Shrinker<'_> {
         // be a hang, at most once for each kind of fault outside the fault model, and for each choice of the kit.
         best_fault_checked = self.drop_faults_outside_model(best_fault_checked);
         if best_fault_checked.candidate.plan.system.name == EXTERNAL_SYSTEM {
-            best_fault_checked = self.keep_needed_choices(best_fault_checked);
+            self.keep_needed_choices(&mut best_fault_checked);
         }
+        self.keep_needed_options(&mut best_fault_checked);
         best_fault_checked.candidate.plan.reset_idle_settings();
         best_fault_checked
     }
@@ -173,30 +174,42 @@ impl Shrinker<'_> {
     }
 
     /// Sets each choice of a kit to 0, or to 1 if the failure does not recur without it.
-    fn keep_needed_choices(&mut self, mut best: FaultCheckedCandidate) -> FaultCheckedCandidate {
+    fn keep_needed_choices(&mut self, best: &mut FaultCheckedCandidate) {
         let mut needed = Vec::new();
         for choice in KIT_CHOICES.iter().filter(|choice| choice.effect.is_some()) {
-            let previous = &best.candidate;
-            let plan = with_options(&previous.plan, [choice.name], 0);
-            if previous.plan.system.options.get(choice.name) == Some(&0)
-                || self.runner_pool.runner().refusal(&plan).is_some()
+            let plan = with_options(&best.candidate.plan, [choice.name], 0);
+            if best.candidate.plan.system.options.get(choice.name) != Some(&0)
+                && self.runner_pool.runner().refusal(&plan).is_none()
+                && !self.adopt_if_failing(best, &plan)
             {
-                continue;
-            }
-            match self.find_failing_seed(&plan, previous, EVENTS_PER_CHOICE) {
-                Some(candidate)
-                    if (candidate.plan.seed, candidate.failure_point)
-                        == (plan.seed, previous.failure_point) =>
-                {
-                    best.candidate = candidate;
-                }
-                // It is another run, which may need other faults.
-                Some(candidate) => best = self.remove_unneeded_faults(candidate, BASE_FAULT_CHECK_WORK),
-                None => needed.push(choice.name),
+                needed.push(choice.name);
             }
         }
         best.candidate.plan = with_options(&best.candidate.plan, needed, 1);
-        best
+    }
+
+    /// Removes each option that the suite draws for this system, unless the failure does not recur without it.
+    fn keep_needed_options(&mut self, best: &mut FaultCheckedCandidate) {
+        for option in self.runner_pool.runner().drawn_options() {
+            let mut plan = best.candidate.plan.clone();
+            if plan.system.options.remove(option.name).is_some() {
+                self.adopt_if_failing(best, &plan);
+            }
+        }
+    }
+
+    /// Replaces `best` with a failing seed of its changed copy `plan`, and returns false if none is found.
+    fn adopt_if_failing(&mut self, best: &mut FaultCheckedCandidate, plan: &Plan) -> bool {
+        let Some(candidate) = self.find_failing_seed(plan, &best.candidate, EVENTS_PER_CHOICE) else {
+            return false;
+        };
+        if (candidate.plan.seed, candidate.failure_point) == (plan.seed, best.candidate.failure_point) {
+            best.candidate = candidate;
+        } else {
+            // It is another run, which may need other faults.
+            *best = self.remove_unneeded_faults(candidate, BASE_FAULT_CHECK_WORK);
+        }
+        true
     }
 
     /// Tries a few seeds of a changed copy of `previous`, starting with its own.

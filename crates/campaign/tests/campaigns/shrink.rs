@@ -7,9 +7,11 @@ use whitewater_campaign::shrink::{FailingCase, ShrinkOptions, ShrinkResult, need
 use whitewater_campaign::why::{Line, run_and_explain_plan};
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
-use whitewater_scenario::plan::{Action, Plan};
+use whitewater_scenario::plan::{Action, Plan, SystemConfig};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::ShrunkFrom;
+use whitewater_sim::effects::Effects;
+use whitewater_sim::replica::{DrawnOption, StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::verdict::Verdict;
 use whitewater_systems::whitewater::Whitewater;
@@ -109,6 +111,41 @@ fn initial_disk_state_is_kept_only_if_the_failure_needs_it() {
             shrink_result.plan.stored
         );
     }
+}
+
+/// The built-in Raft, as a system whose options the suite draws.
+struct DrawingRaft(Whitewater);
+
+impl System for DrawingRaft {
+    type Replica = <Whitewater as System>::Replica;
+
+    fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
+        // Without this option, the bug is not planted.
+        let mut config = config.clone();
+        config.bug = config.options.remove("careless").map(|_| "reads-locally".to_owned());
+        config.options.remove("idle");
+        Whitewater::configure(&config).map(Self)
+    }
+
+    fn drawn_options() -> &'static [DrawnOption] {
+        const { &[DrawnOption::new("careless", &[0, 1]), DrawnOption::new("idle", &[0, 1])] }
+    }
+
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Self::Replica>) -> Self::Replica {
+        self.0.start(start_state, effects)
+    }
+}
+
+#[test]
+fn shrunk_run_keeps_only_the_drawn_options_that_it_needs() {
+    let property = Property::Linearizability;
+    let mut plan = failing_plan("reads-locally", property);
+    plan.system.bug = None;
+    plan.system.options.extend(["careless", "idle"].map(|name| (name.to_owned(), 1)));
+    let failing_case = FailingCase { plan, property, runner: || Box::new(Simulation::<DrawingRaft>::new()) };
+    let options = ShrinkOptions { budget: 25_000, threads: 1 };
+    let shrunk = shrink(&failing_case, &options, &AtomicBool::new(false), &mut |_| ()).unwrap().plan;
+    assert_eq!(["careless", "idle"].map(|name| shrunk.system.options.contains_key(name)), [true, false]);
 }
 
 /// The shrink budget is deliberately small, so that unnecessary faults survive the main passes and

@@ -48,7 +48,16 @@ pub(super) fn adapt_scenario(
     // project's own scenario names.
     scenario_json["name"] = format!("suite-{}", suite_entry.name()).into();
     if probe.system_name != SYSTEM {
-        let options = supported_options(&scenario_json["system"][SYSTEM], probe);
+        let mut options = supported_options(&scenario_json["system"][SYSTEM], probe);
+        // Capacity is judged for an application that is configured for it.
+        if suite_entry.draws_options() && scenario_json.get("capacity").is_none() {
+            for option in probe.drawn_options() {
+                options.entry(option.name).or_insert_with(|| json!({ "one_of": option.values }));
+            }
+        }
+        if let Some(name) = suite_entry.preferred_option.filter(|name| probe.supports_option(name)) {
+            options.insert(name.to_owned(), 1.into());
+        }
         let mut unsupported_actions = vec!["transfer", "snapshot"];
         unsupported_actions.retain(|action| !probe.supports_action(action));
         if !options.contains_key(MEMBERS_OPTION) {

@@ -37,6 +37,8 @@ pub(crate) struct SuiteScenario {
     forces_timeout: bool,
     /// Whether every correct Raft meets the scenario's expectations.
     pub(super) has_general_expectations: bool,
+    /// An option that the built-in Raft lacks, and that is turned on in a system that has it.
+    pub(super) preferred_option: Option<&'static str>,
     /// `None` for a scenario with one release.
     upgrade: Option<UpgradeKind>,
 }
@@ -83,6 +85,7 @@ const fn randomized(source_name: &'static str, steps_per_run: u64, budget_share:
         requirement,
         forces_timeout: false,
         has_general_expectations: false,
+        preferred_option: None,
         upgrade: None,
     }
 }
@@ -293,6 +296,15 @@ impl SuiteScenario {
 
     const fn with_request_backlog(self) -> Self {
         Self { has_request_backlog: true, ..self }
+    }
+
+    pub(super) const fn preferring(self, option: &'static str) -> Self {
+        Self { preferred_option: Some(option), ..self }
+    }
+
+    /// Whether the system's own options are drawn. A baseline and a check of one feature need one configuration.
+    pub(super) fn draws_options(&self) -> bool {
+        SUITE_SCENARIOS.iter().any(|scenario| scenario.source_name == self.source_name)
     }
 
     pub(crate) fn has_two_releases(&self) -> bool {

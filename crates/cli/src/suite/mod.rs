@@ -71,14 +71,15 @@ pub(crate) fn default_text(name: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::Value;
+    use serde_json::{Value, json};
     use whitewater_campaign::support::unsupported_parts;
     use whitewater_report::{Pace, SUITE_VERSION};
-    use whitewater_scenario::plan::EXTERNAL_SYSTEM;
+    use whitewater_scenario::plan::{EXTERNAL_SYSTEM, Plan};
     use whitewater_scenario::scenario::Scenario;
     use whitewater_scenario::{source_digest, with_source};
-    use whitewater_sim::run::Settings;
-    use whitewater_sim::verdict::Outcome;
+    use whitewater_sim::replica::{DrawnOption, Unsupported};
+    use whitewater_sim::run::{Runner, Settings};
+    use whitewater_sim::verdict::{Outcome, Verdict};
 
     #[test]
     fn every_bundled_system_supports_the_suite_scenarios_adapted_to_it() {
@@ -89,6 +90,39 @@ mod tests {
                 let scenario = Scenario::parse("fitted", &text).unwrap();
                 assert_eq!(unsupported_parts(&scenario, system.runner), [], "{}: {text}", system.name);
             }
+        }
+    }
+
+    #[test]
+    fn suite_draws_a_systems_own_options_except_where_it_measures() {
+        struct Drawing;
+        impl Runner for Drawing {
+            fn run(&mut self, _: Plan, _: &Settings) -> Result<Verdict, Unsupported> {
+                unreachable!("nothing is run")
+            }
+
+            fn refusal(&mut self, plan: &Plan) -> Option<Unsupported> {
+                let is_known =
+                    |name: &String| ["habit", "snapshot_every", "follower_reads"].contains(&&**name);
+                plan.system.options.keys().find(|name| !is_known(name)).map(|name| Unsupported(name.clone()))
+            }
+
+            fn drawn_options(&self) -> &'static [DrawnOption] {
+                const { &[DrawnOption::new("habit", &[0, 7]), DrawnOption::new("snapshot_every", &[3])] }
+            }
+        }
+        let system = SystemEntry { name: "drawing", runner: || Box::new(Drawing), ..SYSTEMS[0] };
+        let options = |name| {
+            let text = adapted_text(name, &system, true).unwrap().unwrap();
+            serde_json::from_str::<Value>(&text).unwrap()["system"]["drawing"].take()
+        };
+        assert_eq!(
+            options("suite/lost-snapshot-reply"),
+            json!({ "habit": { "one_of": [0, 7] }, "snapshot_every": 20 })
+        );
+        assert_eq!(options("suite/baseline-follower-reads"), json!({ "follower_reads": 1 }));
+        for name in ["suite/capacity", "suite/check-basics"] {
+            assert_eq!(options(name).get("habit"), None, "{name}");
         }
     }
 

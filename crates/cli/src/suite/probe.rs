@@ -9,7 +9,7 @@ use std::rc::Rc;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::{MEMBERS_OPTION, Plan, Release, ReleasePlan};
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::replica::{Ability, Limitation};
+use whitewater_sim::replica::{Ability, DrawnOption, Limitation};
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::scene::ClusterState;
 use whitewater_systems::SystemEntry;
@@ -44,6 +44,10 @@ impl FeatureProbe {
 
     pub(super) fn limitations(&self) -> &'static [Limitation] {
         self.runner.limitations()
+    }
+
+    pub(super) fn drawn_options(&self) -> &'static [DrawnOption] {
+        self.runner.drawn_options()
     }
 
     pub(super) fn min_nodes(&self) -> u8 {

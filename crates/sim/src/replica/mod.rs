@@ -118,6 +118,11 @@ pub trait System: Sized {
         Vec::new()
     }
 
+    /// The system's own options that `whitewater test` draws for each run, unless the scenario or the project sets them.
+    fn drawn_options() -> &'static [DrawnOption] {
+        &[]
+    }
+
     /// Returns true if node IDs affect nothing but the order of sends. This enables symmetry reduction in
     /// `explore`. Return false if the algorithm breaks ties by ID.
     fn treats_nodes_alike(&self) -> bool {
@@ -167,6 +172,29 @@ pub trait System: Sized {
     /// runs while one run waits for that process.
     fn interleaver() -> Option<&'static dyn crate::interleave::Interleaver> {
         None
+    }
+}
+
+/// An option that the suite draws; see [`System::drawn_options`].
+#[non_exhaustive]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DrawnOption {
+    /// The name that [`System::configure`] accepts.
+    pub name: &'static str,
+    /// The values, which are equally likely. Repeat one to draw it more often.
+    pub values: &'static [u64],
+}
+
+impl DrawnOption {
+    /// An option that is drawn from `values`.
+    ///
+    /// # Panics
+    ///
+    /// If there is no value.
+    #[must_use]
+    pub const fn new(name: &'static str, values: &'static [u64]) -> Self {
+        assert!(!values.is_empty(), "a drawn option needs a value");
+        Self { name, values }
     }
 }
 

@@ -16,7 +16,7 @@ use crate::record::periods::Periods;
 use crate::record::trace::TraceRetention;
 use crate::recovery::CheckVariant;
 use crate::recovery::diagnosis::RecoveryReport;
-use crate::replica::{Ability, Limitation, Message, System, Unsupported};
+use crate::replica::{Ability, DrawnOption, Limitation, Message, System, Unsupported};
 use crate::run::driver::{Driver, OutOfMemory};
 use crate::run::outcome::{Ending, build_verdict};
 use crate::run::repeats::OpenQuestions;
@@ -207,6 +207,11 @@ pub trait Runner {
         false
     }
 
+    /// See [`System::drawn_options`].
+    fn drawn_options(&self) -> &'static [DrawnOption] {
+        &[]
+    }
+
     /// See [`System::untested`].
     fn untested(&self) -> Vec<&'static str> {
         Vec::new()
@@ -333,6 +338,10 @@ impl<S: System> Runner for Simulation<S> {
 
     fn limitations(&self) -> &'static [Limitation] {
         S::limitations()
+    }
+
+    fn drawn_options(&self) -> &'static [DrawnOption] {
+        S::drawn_options()
     }
 
     fn untested(&self) -> Vec<&'static str> {

@@ -36,6 +36,12 @@ pub(crate) const BASELINE_SCENARIOS: &[SuiteScenario] = &[
     scenario!("transfers", 2_000).requiring(FeatureRequirement::Action("transfer")),
     scenario!("membership", 1_200).requiring(NEEDS_MEMBERSHIP_CHANGES),
     scenario!("reads-election", 300),
+    scenario!("follower-reads", 300)
+        .requiring(FeatureRequirement::Action("transfer"))
+        .preferring("follower_reads"),
+    scenario!("diverged-follower", 300),
+    scenario!("shrinking-quorum", 300).requiring(NEEDS_MEMBERSHIP_CHANGES),
+    scenario!("learner-transfer", 300).requiring(NEEDS_MEMBERSHIP_CHANGES),
 ];
 
 /// Measures how long a system takes to replace its leader, however slow it is.

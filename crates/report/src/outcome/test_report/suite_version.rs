@@ -4,7 +4,7 @@ use whitewater_check::exemptions::{Cause, KnownFailure};
 use whitewater_components::kind_of_cause;
 
 /// The version of the suite and of the checks. A test says when to raise it.
-pub const SUITE_VERSION: u64 = 5;
+pub const SUITE_VERSION: u64 = 6;
 
 /// The words in a cause that only newer checks report, each with the first version of the suite that had those checks for certain.
 const NEWER_NAMES: [(u64, &[&str]); 2] = [
