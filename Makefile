@@ -26,7 +26,7 @@ size = $(if $(BRIEF),$(1),$(2))
 LONGEST := result_consistency::all_subcommands machine::production:: machine::detection::durability machine::detection::snapshot \
 	machine::detection::incompatible store::large:: store::recorder::every_way explore::stopped_search explore::search_result \
 	explore::state_space explore::estimate explore::search_with_state known_failure_limits::recorded \
-	no_subcommand_crashes_on_a_system enabling_check_quorum raft_rs_passes_all membership_changes_with_snapshots \
+	no_subcommand_crashes_on_a_system enabling_check_quorum every_habit_changes raft_rs_passes_all membership_changes_with_snapshots \
 	search_finds_every_bug
 SKIP_LONGEST = $(call size,$(addprefix --skip=,$(LONGEST)))
 

@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use whitewater_check::finding::Finding;
 use whitewater_check::markers::{Marker, Markers};
 use whitewater_check::property::{Property, PropertyClass};
+use whitewater_scenario::draws::mix;
 use whitewater_scenario::plan::{Action, ClockPlan, Plan, SystemConfig};
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::effects::Effects;
-use whitewater_sim::replica::{StartState, System, Unsupported};
+use whitewater_sim::replica::{DrawnOption, StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::verdict::{Outcome, RecoveryOutcome, Verdict};
 use whitewater_systems::SYSTEMS;
@@ -285,6 +286,51 @@ fn membership_changes_with_snapshots_cause_only_known_raft_rs_violations() {
         coverage_counts.merge(&verdict.markers);
     }
     assert!(coverage_counts.count(Marker::SnapshotInstalled) > 0);
+}
+
+/// Draws every habit, as the suite does, and takes the guards.
+fn plan_with_habits(scenario: &Scenario, seed: u64) -> Plan {
+    let fixed = [("guards", 1), ("progress", 0), ("read_index", 1), ("check_quorum", 1), ("members", 3)];
+    let varied = [("single_changes", seed % 2), ("pre_vote", seed / 2 % 2), ("snapshot_every", seed % 7)];
+    let habits = (0..).zip(RaftRs::drawn_options()).map(|(position, option)| {
+        (option.name, option.values[mix(seed, position) as usize % option.values.len()])
+    });
+    raft_rs_plan(scenario, seed, &Vec::from_iter(habits.chain(fixed).chain(varied)))
+}
+
+#[test]
+fn habits_with_guards_cause_only_late_step_downs_and_are_deterministic() {
+    let scenario = load_scenario("campaign/combined.json");
+    for seed in 1..=8 {
+        let [verdict, again] = [(); 2].map(|()| run::<RaftRs>(plan_with_habits(&scenario, seed)));
+        let mut violations = verdict.violations();
+        assert_eq!(
+            violations.find(|violation| violation.property != Property::StepsDownInTime),
+            None,
+            "seed {seed}"
+        );
+        assert_eq!(
+            (verdict.settling, verdict.digest),
+            (RecoveryOutcome::Settled, again.digest),
+            "seed {seed}"
+        );
+    }
+}
+
+/// The unmodified library decides the same with and without the options that are left out here.
+#[test]
+fn every_habit_changes_a_run() {
+    let scenario = load_scenario("campaign/combined.json");
+    let is_visible =
+        |option: &&DrawnOption| !["progress", "any_transfer", "v1_changes"].contains(&option.name);
+    for option in RaftRs::drawn_options().iter().filter(is_visible) {
+        let digest = |seed, value| {
+            let mut plan = plan_with_habits(&scenario, seed);
+            plan.system.options.insert(option.name.to_owned(), value);
+            run::<RaftRs>(plan).digest
+        };
+        assert!((1..=40).any(|seed| digest(seed, 0) != digest(seed, 1)), "{}", option.name);
+    }
 }
 
 /// In this run, a client retries a read. raft-rs identifies a ReadIndex request by its context bytes, so

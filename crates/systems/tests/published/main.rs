@@ -9,13 +9,14 @@ mod raft_io;
 mod raft_rs;
 mod raftlog;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 use whitewater_check::property::Property;
 use whitewater_scenario::plan::SystemConfig;
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::run::{Runner, Settings};
+use whitewater_sim::trace::{RecordKind, TraceRetention};
 use whitewater_sim::verdict::{Outcome, Verdict};
 use whitewater_systems::{SYSTEMS, THIRD_PARTY};
 
@@ -73,6 +74,41 @@ fn openraft_and_sailing_pass_campaigns_deterministically() {
                 assert_eq!(rerun.digest, verdict.digest, "{} {campaign} seed {seed}", system_entry.name);
             }
         }
+    }
+}
+
+/// A server can answer only on its own connections. An adapter that answers elsewhere hides a lost forwarded request.
+#[test]
+fn each_adapter_answers_only_the_requests_that_its_process_has_received() {
+    let scenario =
+        load_scenario(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios/campaign/small.json"));
+    let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
+    for system in SYSTEMS.iter().chain(THIRD_PARTY).filter(|system| !system.name.starts_with("whitewater")) {
+        let (mut runner, mut reply_count) = ((system.runner)(), 0);
+        for seed in 1..=12 {
+            let mut plan = scenario.plan(seed);
+            plan.system = SystemConfig { name: system.name.to_owned(), options: BTreeMap::new(), bug: None };
+            plan.network.in_order = system.name == "omnipaxos";
+            for option in ["read_index", "follower_reads", "forward"] {
+                plan.system.options.insert(option.to_owned(), 1);
+                if runner.refusal(&plan).is_some() {
+                    plan.system.options.remove(option);
+                }
+            }
+            let mut received = BTreeSet::new();
+            for record in runner.run(plan, &settings).unwrap().trace {
+                let request = (record.node, record.a, record.b);
+                if record.what == RecordKind::Started {
+                    received.retain(|&(node, _, _)| node != record.node);
+                } else if record.what == RecordKind::Requested {
+                    received.insert(request);
+                } else if record.what == RecordKind::Replied {
+                    assert!(received.contains(&request), "{}, seed {seed}: {record:?}", system.name);
+                    reply_count += 1;
+                }
+            }
+        }
+        assert!(reply_count > 20, "{}: {reply_count} replies", system.name);
     }
 }
 

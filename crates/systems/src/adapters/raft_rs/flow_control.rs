@@ -12,7 +12,7 @@ use whitewater_sim::effects::Sizes;
 const MAX_SIMULATED_BYTES_PER_APPEND: u64 = 1 << 20;
 pub(super) const MAX_CATCH_UP_ENTRIES: u64 = 5_000;
 /// About the size of one of the adapter's entries, as the crate counts it.
-const ENCODED_ENTRY_BYTES: u64 = 14;
+pub(super) const ENCODED_ENTRY_BYTES: u64 = 14;
 /// A peer that has been silent for this long is taken to be down.
 const MAX_SILENT_TICKS: u64 = 20 * TICKS_PER_HEARTBEAT;
 /// Replies to earlier heartbeats can span two snapshot timeouts.

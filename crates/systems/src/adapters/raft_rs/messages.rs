@@ -71,9 +71,13 @@ fn sender_term(message: &Message) -> Term {
     }
 }
 
-/// Sends each message to its recipient.
-pub(super) fn send_messages(messages: &[Message], effects: &mut Effects<'_, Server>) {
-    for message in messages {
-        effects.send(to_sim_id(message.to).expect("raft-rs sent a message without a recipient"), message);
+/// Sends a message without copying it.
+pub(super) fn send_message(message: Message, effects: &mut Effects<'_, Server>) {
+    let to = to_sim_id(message.to).expect("raft-rs sent a message without a recipient");
+    if rpc_kind(message.msg_type).is_ok() {
+        effects.send_with(to, &describe(&message), |slot| *slot = message);
+    } else {
+        // Only `send` names the message. These are rare and small.
+        effects.send(to, &message);
     }
 }

@@ -3,15 +3,22 @@
 //! The store is in memory only. The adapter updates it whenever it writes to the simulated disk.
 
 use crate::adapters::raft_rs::members::{members_after_entry, to_conf_state};
+use crate::adapters::raft_rs::options::Options;
 use crate::adapters::raft_rs::translate::{encode_command, is_conf_change, to_raft_id};
 use raft::eraftpb::{
     Entry as LibraryEntry, EntryType, HardState as LibraryHardState, Snapshot as LibrarySnapshot,
 };
 use raft::{GetEntriesContext, INVALID_ID, RaftState, Storage, StorageError};
+use std::cell::{Cell, RefCell};
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Entry, Index};
 use whitewater_sim::contract_types::{Snapshot, StateName};
 use whitewater_sim::replica::StartState;
+
+/// With `async_fetch`, this many of the last entries are cached.
+const CACHED_ENTRIES: Index = 4;
+/// Further requests for a fetch are dropped. The library asks again at the next heartbeat.
+const MAX_FETCHES: usize = 8;
 
 #[derive(Debug)]
 pub(super) struct Store {
@@ -23,12 +30,22 @@ pub(super) struct Store {
     log: Vec<LibraryEntry>,
     /// The lowest log index that has changed since the simulator last observed this node.
     pub(super) first_changed_index: Option<Index>,
+    /// The fetches in progress. `None` if every entry is at hand: without `async_fetch`, or while fetches are delivered.
+    pub(super) fetches: Option<RefCell<Vec<GetEntriesContext>>>,
+    /// Whether the library has asked for a newer snapshot than the latest.
+    pub(super) is_snapshot_wanted: Cell<bool>,
+    leaves_joint_automatically: bool,
 }
 
 impl Store {
     /// Rebuilds the store at startup. `members` is the membership as of the snapshot, and `commit_index` is
     /// the persisted commit index.
-    pub(super) fn recover(start_state: &StartState<'_>, members: Membership, commit_index: Index) -> Self {
+    pub(super) fn recover(
+        start_state: &StartState<'_>,
+        members: Membership,
+        commit_index: Index,
+        options: &Options,
+    ) -> Self {
         let hard_state = LibraryHardState {
             term: start_state.hard_state.term,
             vote: start_state.hard_state.vote.map_or(INVALID_ID, to_raft_id),
@@ -47,11 +64,14 @@ impl Store {
             raft_entry
         };
         Self {
-            initial_state: RaftState::new(hard_state, to_conf_state(members)),
+            initial_state: RaftState::new(hard_state, to_conf_state(members, !options.is.manual_leave)),
             snapshot: start_state.snapshot,
             snapshot_members: members,
             log: (start_state.snapshot.last_index + 1..).zip(start_state.log).map(to_raft_entry).collect(),
             first_changed_index: None,
+            fetches: options.is.async_fetch.then(RefCell::default),
+            is_snapshot_wanted: Cell::new(false),
+            leaves_joint_automatically: !options.is.manual_leave,
         }
     }
 
@@ -119,8 +139,18 @@ impl Storage for Store {
         low: Index,
         high: Index,
         max_size: impl Into<Option<u64>>,
-        _: GetEntriesContext,
+        context: GetEntriesContext,
     ) -> raft::Result<Vec<LibraryEntry>> {
+        if let Some(fetches) = &self.fetches
+            && context.can_async()
+            && low + CACHED_ENTRIES < self.last_index()?
+        {
+            let mut fetches = fetches.borrow_mut();
+            if fetches.len() < MAX_FETCHES {
+                fetches.push(context);
+            }
+            return Err(StorageError::LogTemporarilyUnavailable.into());
+        }
         let max_size = max_size.into();
         // Bound the number of entries by the size limit in bytes. An entry needs at least four bytes,
         // for its term and its index.
@@ -147,13 +177,17 @@ impl Storage for Store {
         Ok(self.snapshot.last_index + self.log.len() as Index)
     }
 
-    fn snapshot(&self, _: Index, _: u64) -> raft::Result<LibrarySnapshot> {
+    fn snapshot(&self, min_index: Index, _: u64) -> raft::Result<LibrarySnapshot> {
+        if self.snapshot.last_index < min_index {
+            self.is_snapshot_wanted.set(true);
+            return Err(StorageError::SnapshotTemporarilyUnavailable.into());
+        }
         let Snapshot { last_index, last_term, state } = self.snapshot;
         let mut snapshot =
             LibrarySnapshot { data: state.0.to_le_bytes().to_vec().into(), ..LibrarySnapshot::default() };
         let metadata = snapshot.mut_metadata();
         (metadata.index, metadata.term) = (last_index, last_term);
-        metadata.set_conf_state(to_conf_state(self.snapshot_members));
+        metadata.set_conf_state(to_conf_state(self.snapshot_members, self.leaves_joint_automatically));
         Ok(snapshot)
     }
 }

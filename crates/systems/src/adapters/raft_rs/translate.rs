@@ -1,14 +1,7 @@
 //! Converts node IDs and commands between the simulator's and the crate's representations.
 
-use raft::ReadState;
 use raft::eraftpb::{Entry, EntryType};
-use whitewater_check::types::{Command, Index, NodeId};
-
-/// Decodes a read that a quorum has confirmed into its read index and command.
-pub(super) fn decode_read_state(state: ReadState) -> Option<(Index, Command)> {
-    let command_bytes = state.request_ctx.first_chunk()?;
-    Command::from_word(u64::from_le_bytes(*command_bytes)).map(|command| (state.index, command))
-}
+use whitewater_check::types::{Command, NodeId};
 
 /// Encodes a command as entry data.
 pub(super) fn encode_command(command: Command) -> Vec<u8> {
