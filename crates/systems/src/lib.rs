@@ -13,7 +13,7 @@ pub mod whitewater;
 pub use crate::adapters::noraft;
 #[cfg(feature = "omnipaxos")]
 pub use crate::adapters::omnipaxos;
-#[cfg(feature = "openraft")]
+#[cfg(any(feature = "openraft", feature = "openraft-0-10"))]
 pub use crate::adapters::openraft;
 #[cfg(feature = "raft-consensus")]
 pub use crate::adapters::raft_consensus;
@@ -144,14 +144,31 @@ pub const THIRD_PARTY: &[SystemEntry] = &[
     SystemEntry {
         name: "openraft",
         about: "Databend's openraft crate: async, on a runtime driven by simulated time.",
-        version: "0.9.25",
+        version: "0.9.26",
         supports: &[
             "entries_per_append (1 to 65536) and read_index (0 or 1)",
             "snapshot_every (committed entries, 0 for never) and snapshot_pieces (1 to 1000)",
             "recover_wiped (1 requires the leader to resend the log to a follower that lost it)",
             "membership changes (set members to the initial number of voters)",
         ],
-        runner: runner!(openraft::ConfiguredOpenraft),
+        runner: runner!(openraft::v0_9::Openraft),
+    },
+    #[cfg(feature = "openraft-0-10")]
+    SystemEntry {
+        name: "openraft-0-10",
+        about: "openraft 0.10, with pipelined replication and asynchronous writes.",
+        version: "0.10.2",
+        supports: &[
+            "entries_per_append (1 to 65536)",
+            "snapshot_every (committed entries, 0 for never) and snapshot_pieces (1 to 1000)",
+            "pre_vote, read_index and lease_reads (0 or 1)",
+            "lease_drift (max clock drift in percent)",
+            "recover_wiped (1 resends the log to a follower that lost it)",
+            "leadership transfer",
+            "membership changes (set members to the initial number of voters)",
+            "single_changes (1 changes one voter without joint consensus)",
+        ],
+        runner: runner!(openraft::v0_10::Openraft),
     },
     #[cfg(feature = "raft-consensus")]
     SystemEntry {

@@ -3,7 +3,7 @@
 pub mod noraft;
 #[cfg(feature = "omnipaxos")]
 pub mod omnipaxos;
-#[cfg(feature = "openraft")]
+#[cfg(any(feature = "openraft", feature = "openraft-0-10"))]
 pub mod openraft;
 #[cfg(feature = "raft-consensus")]
 pub mod raft_consensus;

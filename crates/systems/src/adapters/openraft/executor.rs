@@ -1,4 +1,4 @@
-//! A deterministic async runtime for openraft: one thread, the simulated node's clock, and seeded
+//! A deterministic async executor for openraft: one thread, the simulated node's clock, and seeded
 //! random numbers.
 //!
 //! openraft calls its runtime through associated functions such as `spawn` and `now`, so the
@@ -8,9 +8,6 @@
 //! are idle. A task therefore never finds two of its futures ready at once, and `tokio::select!`
 //! never has to choose at random.
 
-use openraft::async_runtime::AsyncRuntime;
-use openraft::{OptionalSend, TokioRuntime};
-use rand_core::{RngCore, impls};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
@@ -21,6 +18,7 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
+use tokio::sync::oneshot;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::draws;
 
@@ -38,7 +36,7 @@ pub(super) struct Executor {
     rng_draw_count: Cell<u64>,
     /// The ID for the next task or sleep.
     next_id: Cell<u64>,
-    tasks: RefCell<BTreeMap<u64, Task>>,
+    tasks: RefCell<BTreeMap<u64, (Task, Waker)>>,
     ready_queue: ReadyQueue,
     /// Wakers of pending sleeps, by deadline and ID.
     sleep_wakers: RefCell<BTreeMap<(Nanos, u64), Waker>>,
@@ -67,7 +65,8 @@ impl Executor {
     /// Adds a task, which is first polled by [`Executor::run`].
     pub(super) fn spawn(&self, task: impl Future<Output = ()> + 'static) {
         let task_id = self.allocate_id();
-        self.tasks.borrow_mut().insert(task_id, Box::pin(task));
+        let waker = Waker::from(Arc::new(TaskWaker { task_id, ready_queue: Arc::clone(&self.ready_queue) }));
+        self.tasks.borrow_mut().insert(task_id, (Box::pin(task), waker));
         wake(&self.ready_queue, task_id);
     }
 
@@ -86,6 +85,11 @@ impl Executor {
         }
     }
 
+    /// Returns true if no task has been woken since the last [`Executor::run`].
+    pub(super) fn is_idle(&self) -> bool {
+        self.ready_queue.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
+    }
+
     /// The earliest sleep deadline, on the node's clock.
     pub(super) fn next_deadline(&self) -> Option<Nanos> {
         self.sleep_wakers.borrow().first_key_value().map(|(&(deadline, _), _)| deadline)
@@ -100,10 +104,9 @@ impl Executor {
 
     fn poll(&self, task_id: u64) {
         // A task may be woken after it has finished and been removed. Ignore such a wake-up.
-        let Some(mut task) = self.tasks.borrow_mut().remove(&task_id) else { return };
-        let waker = Waker::from(Arc::new(TaskWaker { task_id, ready_queue: Arc::clone(&self.ready_queue) }));
+        let Some((mut task, waker)) = self.tasks.borrow_mut().remove(&task_id) else { return };
         if task.as_mut().poll(&mut Context::from_waker(&waker)).is_pending() {
-            self.tasks.borrow_mut().insert(task_id, task);
+            self.tasks.borrow_mut().insert(task_id, (task, waker));
         }
     }
 
@@ -153,74 +156,40 @@ fn wake(ready_queue: &ReadyQueue, task_id: u64) {
     }
 }
 
-/// The simulator's implementation of openraft's `AsyncRuntime`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Runtime;
+/// Adds a task to the current node's executor.
+pub(super) fn spawn<T: 'static>(future: impl Future<Output = T> + 'static) -> JoinHandle<T> {
+    let (sender, receiver) = oneshot::channel();
+    current_executor().spawn(async move {
+        // The receiver is dropped if no task waits for the result.
+        _ = sender.send(future.await);
+    });
+    JoinHandle(receiver)
+}
 
-impl AsyncRuntime for Runtime {
-    type JoinError = JoinError;
-    type JoinHandle<T: OptionalSend + 'static> = JoinHandle<T>;
-    type Sleep = Sleep;
-    type Instant = Instant;
-    type TimeoutError = Elapsed;
-    type Timeout<R, T: Future<Output = R> + OptionalSend> = Timeout<T>;
-    type ThreadLocalRng = SeededRng;
-    type OneshotSender<T: OptionalSend> = <TokioRuntime as AsyncRuntime>::OneshotSender<T>;
-    type OneshotReceiver<T: OptionalSend> = <TokioRuntime as AsyncRuntime>::OneshotReceiver<T>;
-    type OneshotReceiverError = <TokioRuntime as AsyncRuntime>::OneshotReceiverError;
+pub(super) fn sleep(duration: Duration) -> Sleep {
+    sleep_until(Instant::now() + duration)
+}
 
-    fn spawn<T>(future: T) -> JoinHandle<T::Output>
-    where
-        T: Future + OptionalSend + 'static,
-        T::Output: OptionalSend + 'static,
-    {
-        let (sender, receiver) = Self::oneshot();
-        current_executor().spawn(async move {
-            use openraft::async_runtime::AsyncOneshotSendExt;
-            // The receiver is dropped if no task waits for the result.
-            let _ = sender.send(future.await);
-        });
-        JoinHandle(receiver)
-    }
+pub(super) fn sleep_until(deadline: Instant) -> Sleep {
+    let executor = current_executor();
+    let deadline_and_id = (deadline.0, executor.allocate_id());
+    Sleep { executor, deadline_and_id, is_registered: false }
+}
 
-    fn sleep(duration: Duration) -> Sleep {
-        Self::sleep_until(<Instant as openraft::Instant>::now() + duration)
-    }
+pub(super) fn timeout<F: Future>(duration: Duration, future: F) -> Timeout<F> {
+    timeout_at(Instant::now() + duration, future)
+}
 
-    fn sleep_until(deadline: Instant) -> Sleep {
-        let executor = current_executor();
-        let deadline_and_id = (deadline.0, executor.allocate_id());
-        Sleep { executor, deadline_and_id, is_registered: false }
-    }
-
-    fn timeout<R, F: Future<Output = R> + OptionalSend>(duration: Duration, future: F) -> Timeout<F> {
-        Timeout { future: Box::pin(future), sleep: Self::sleep(duration) }
-    }
-
-    fn timeout_at<R, F: Future<Output = R> + OptionalSend>(deadline: Instant, future: F) -> Timeout<F> {
-        Timeout { future: Box::pin(future), sleep: Self::sleep_until(deadline) }
-    }
-
-    fn is_panic(_: &JoinError) -> bool {
-        // A panic in a task propagates to the whole node, so it is never a join error.
-        false
-    }
-
-    fn thread_rng() -> SeededRng {
-        SeededRng(current_executor())
-    }
-
-    fn oneshot<T: OptionalSend>() -> (Self::OneshotSender<T>, Self::OneshotReceiver<T>) {
-        TokioRuntime::oneshot()
-    }
+pub(super) fn timeout_at<F: Future>(deadline: Instant, future: F) -> Timeout<F> {
+    Timeout { future: Box::pin(future), sleep: sleep_until(deadline) }
 }
 
 /// A point in time on the current node's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Instant(Nanos);
+pub struct Instant(pub(super) Nanos);
 
-impl openraft::Instant for Instant {
-    fn now() -> Self {
+impl Instant {
+    pub(super) fn now() -> Self {
         Self(current_executor().now.get())
     }
 }
@@ -326,15 +295,15 @@ impl fmt::Display for Elapsed {
 }
 
 /// Waits for the result of a task.
-pub struct JoinHandle<T: OptionalSend + 'static>(<Runtime as AsyncRuntime>::OneshotReceiver<T>);
+pub struct JoinHandle<T>(oneshot::Receiver<T>);
 
-impl<T: OptionalSend + 'static> fmt::Debug for JoinHandle<T> {
+impl<T> fmt::Debug for JoinHandle<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("JoinHandle")
     }
 }
 
-impl<T: OptionalSend + 'static> Future for JoinHandle<T> {
+impl<T> Future for JoinHandle<T> {
     type Output = Result<T, JoinError>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
@@ -353,26 +322,71 @@ impl fmt::Display for JoinError {
 }
 
 /// The current node's deterministic random number generator.
-#[derive(Debug)]
-pub struct SeededRng(Rc<Executor>);
+#[derive(Clone, Copy, Debug)]
+pub struct SeededRng;
 
-impl RngCore for SeededRng {
-    fn next_u32(&mut self) -> u32 {
-        (self.next_u64() >> 32) as u32
+impl SeededRng {
+    pub(super) fn draw() -> u64 {
+        let executor = current_executor();
+        let draw_number = executor.rng_draw_count.get() + 1;
+        executor.rng_draw_count.set(draw_number);
+        draws::mix(executor.seed, draw_number)
     }
 
-    fn next_u64(&mut self) -> u64 {
-        let draw_number = self.0.rng_draw_count.get() + 1;
-        self.0.rng_draw_count.set(draw_number);
-        draws::mix(self.0.seed, draw_number)
-    }
-
-    fn fill_bytes(&mut self, bytes: &mut [u8]) {
-        impls::fill_bytes_via_next(self, bytes);
-    }
-
-    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), rand_core::Error> {
-        self.fill_bytes(bytes);
-        Ok(())
+    pub(super) fn fill(bytes: &mut [u8]) {
+        bytes.fill_with(|| Self::draw() as u8);
     }
 }
+
+/// Implements the part of `AsyncRuntime` that both versions of openraft have.
+macro_rules! tasks_and_timers {
+    () => {
+        type JoinError = executor::JoinError;
+        type JoinHandle<T: OptionalSend + 'static> = executor::JoinHandle<T>;
+        type Sleep = executor::Sleep;
+        type Instant = executor::Instant;
+        type TimeoutError = executor::Elapsed;
+        type Timeout<R, T: Future<Output = R> + OptionalSend> = executor::Timeout<T>;
+        type ThreadLocalRng = executor::SeededRng;
+
+        fn spawn<T>(future: T) -> Self::JoinHandle<T::Output>
+        where
+            T: Future + OptionalSend + 'static,
+            T::Output: OptionalSend + 'static,
+        {
+            executor::spawn(future)
+        }
+
+        fn sleep(duration: Duration) -> Self::Sleep {
+            executor::sleep(duration)
+        }
+
+        fn sleep_until(deadline: Self::Instant) -> Self::Sleep {
+            executor::sleep_until(deadline)
+        }
+
+        fn timeout<R, F: Future<Output = R> + OptionalSend>(
+            limit: Duration,
+            future: F,
+        ) -> Self::Timeout<R, F> {
+            executor::timeout(limit, future)
+        }
+
+        fn timeout_at<R, F: Future<Output = R> + OptionalSend>(
+            deadline: Self::Instant,
+            future: F,
+        ) -> Self::Timeout<R, F> {
+            executor::timeout_at(deadline, future)
+        }
+
+        fn is_panic(_: &Self::JoinError) -> bool {
+            // A panic in a task propagates to the whole node, so it is never a join error.
+            false
+        }
+
+        fn thread_rng() -> Self::ThreadLocalRng {
+            executor::SeededRng
+        }
+    };
+}
+pub(super) use tasks_and_timers;

@@ -1,24 +1,30 @@
-//! The adapter's options, and openraft's configuration for them.
+//! The adapter's options, and the settings that both versions of openraft have.
 
-use super::Server;
+use super::Habits;
+use super::config::{self, Features};
+use super::openraft::{Config, SnapshotPolicy};
+use super::server::Server;
 use super::state_machine::CHUNK_LEN;
-use openraft::{Config, SnapshotPolicy};
 use whitewater_check::types::Nanos;
 use whitewater_scenario::plan::{MEMBERS_OPTION, SystemConfig, Timing};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Ability, Limitation, StartState, System, Unsupported};
 
 /// The openraft system with its options. 0 switches an option off, or selects its default.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct ConfiguredOpenraft {
+#[derive(Clone, Debug, Default)]
+pub struct Openraft {
     entries_per_append: u64,
     snapshot_every: u64,
     pub(super) snapshot_pieces: u64,
     pub(super) has_read_index: bool,
+    pub(super) recovers_wiped: bool,
     pub(super) initial_voter_count: u8,
+    /// The options that only this version has.
+    pub(super) features: Features,
+    abilities: Vec<Ability>,
 }
 
-impl System for ConfiguredOpenraft {
+impl System for Openraft {
     type Replica = Server;
 
     fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
@@ -37,17 +43,24 @@ impl System for ConfiguredOpenraft {
                 "snapshot_every" => system.snapshot_every = value.min(u32::MAX.into()),
                 "snapshot_pieces" => system.snapshot_pieces = within(1, 1000)?,
                 "read_index" => system.has_read_index = within(0, 1)? == 1,
-                // `loosen-follower-log-revert` is a Cargo feature, so it is always on. The option holds the leader to it.
-                "recover_wiped" => _ = within(0, 1)?,
+                "recover_wiped" => system.recovers_wiped = within(0, 1)? == 1,
                 MEMBERS_OPTION => system.initial_voter_count = u8::try_from(value).unwrap_or(u8::MAX),
                 _ => {
-                    return Err(Unsupported(format!(
-                        "openraft has no option `{name}`; valid options: entries_per_append, snapshot_every, \
-                         snapshot_pieces, read_index, recover_wiped and members"
-                    )));
+                    let Some((option, max)) = system.features.option(name) else {
+                        return Err(Unsupported(format!(
+                            "openraft has no option `{name}`; valid options: {}entries_per_append, snapshot_every, \
+                             snapshot_pieces, read_index, recover_wiped and members",
+                            Features::NAMES
+                        )));
+                    };
+                    *option = within(0, max)?;
                 }
             }
         }
+        system.abilities = system.features.abilities();
+        system.has_read_index |= system.abilities.contains(&Ability::Leases);
+        system.abilities.extend([Ability::FlowControl, Ability::Snapshots]);
+        system.abilities.extend((system.initial_voter_count > 0).then_some(Ability::Members));
         Ok(system)
     }
 
@@ -66,33 +79,22 @@ impl System for ConfiguredOpenraft {
     }
 
     fn abilities(&self) -> &[Ability] {
-        if self.initial_voter_count > 0 {
-            &[Ability::FlowControl, Ability::Snapshots, Ability::Members]
-        } else {
-            &[Ability::FlowControl, Ability::Snapshots]
-        }
+        &self.abilities
     }
 
     fn untested() -> Vec<&'static str> {
-        vec![
-            "events during a write",
-            "late applying",
-            "a durable state machine",
-            "entries kept behind a snapshot",
-            "calls that fail before their timeout",
-            "partly accepted batches",
-        ]
+        ["a durable state machine", "events during the installation of a snapshot", config::UNTESTED].into()
     }
 
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
-        Server::start(*self, &start_state, effects)
+        Server::start(self, &start_state, effects)
     }
 }
 
-impl ConfiguredOpenraft {
-    pub(super) fn raft_config(&self, start_state: &StartState<'_>) -> Config {
+impl Openraft {
+    pub(super) fn shared_config(&self, start_state: &StartState<'_>, habits: &Habits) -> Config {
         let default = timed_config(start_state.heartbeat, start_state.election_timeout);
-        let config = Config {
+        Config {
             max_payload_entries: match self.entries_per_append {
                 0 => default.max_payload_entries,
                 count => count,
@@ -102,11 +104,11 @@ impl ConfiguredOpenraft {
                 count => SnapshotPolicy::LogsSinceLast(count),
             },
             snapshot_max_chunk_size: CHUNK_LEN as u64,
-            // With the default of 1000, few runs would be long enough to purge an entry or send a snapshot.
-            max_in_snapshot_log_to_keep: 0,
+            max_in_snapshot_log_to_keep: habits.kept_entry_count,
+            purge_batch_size: habits.purge_batch_size,
+            enable_heartbeat: !habits.triggers_heartbeats,
             ..default
-        };
-        config.validate().expect("the timeouts and the options have been checked")
+        }
     }
 }
 
