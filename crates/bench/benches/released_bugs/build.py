@@ -10,7 +10,7 @@ from trial import Release
 ROOT = Path(__file__).resolve().parents[4]
 # The adapter's file, its system, and the keys of its dependency.
 ADAPTERS = {
-    "openraft": ("openraft/mod.rs", "ConfiguredOpenraft", 'features = ["loosen-follower-log-revert", "singlethreaded", "storage-v2"]'),
+    "openraft": ("openraft/mod.rs", "v0_9::Openraft", 'features = ["loosen-follower-log-revert", "singlethreaded", "storage-v2"]'),
     "noraft": ("noraft/mod.rs", "Noraft", "features = []"),
     "omnipaxos": ("omnipaxos.rs", "Omnipaxos", "default-features = false"),
     "raftbare": ("raftbare.rs", "Raftbare", "features = []"),
@@ -28,9 +28,13 @@ def manifest(library: str, version: str) -> str:
 [package]
 name = "released"
 edition = "2024"
+[features]
+default = ["{library}"]
+{library} = []
 [dependencies]
 {own_crates}
 rand_core = "0.6"
+tokio = {{ version = "1", features = ["sync"] }}
 {library} = {{ version = "{version}", {ADAPTERS[library][2]} }}
 {workspace[workspace.index("[profile.release]") : workspace.index("[profile.dist]")]}
 {library}.debug-assertions = true

@@ -15,6 +15,7 @@ use std::future::Future;
 use std::ops::{Add, AddAssign, Sub, SubAssign};
 use std::pin::Pin;
 use std::rc::Rc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
@@ -36,7 +37,7 @@ pub(super) struct Executor {
     rng_draw_count: Cell<u64>,
     /// The ID for the next task or sleep.
     next_id: Cell<u64>,
-    tasks: RefCell<BTreeMap<u64, (Task, Waker)>>,
+    tasks: RefCell<BTreeMap<u64, (Task, Arc<TaskWaker>)>>,
     ready_queue: ReadyQueue,
     /// Wakers of pending sleeps, by deadline and ID.
     sleep_wakers: RefCell<BTreeMap<(Nanos, u64), Waker>>,
@@ -65,9 +66,10 @@ impl Executor {
     /// Adds a task, which is first polled by [`Executor::run`].
     pub(super) fn spawn(&self, task: impl Future<Output = ()> + 'static) {
         let task_id = self.allocate_id();
-        let waker = Waker::from(Arc::new(TaskWaker { task_id, ready_queue: Arc::clone(&self.ready_queue) }));
+        let ready_queue = Arc::clone(&self.ready_queue);
+        let waker = Arc::new(TaskWaker { task_id, ready_queue, is_queued: AtomicBool::new(false) });
+        waker.wake_by_ref();
         self.tasks.borrow_mut().insert(task_id, (Box::pin(task), waker));
-        wake(&self.ready_queue, task_id);
     }
 
     /// Runs tasks until all are blocked on a message or a future deadline.
@@ -105,7 +107,8 @@ impl Executor {
     fn poll(&self, task_id: u64) {
         // A task may be woken after it has finished and been removed. Ignore such a wake-up.
         let Some((mut task, waker)) = self.tasks.borrow_mut().remove(&task_id) else { return };
-        if task.as_mut().poll(&mut Context::from_waker(&waker)).is_pending() {
+        waker.is_queued.store(false, Ordering::Relaxed);
+        if task.as_mut().poll(&mut Context::from_waker(&Arc::clone(&waker).into())).is_pending() {
             self.tasks.borrow_mut().insert(task_id, (task, waker));
         }
     }
@@ -141,18 +144,18 @@ fn current_executor() -> Rc<Executor> {
 struct TaskWaker {
     task_id: u64,
     ready_queue: ReadyQueue,
+    is_queued: AtomicBool,
 }
 
 impl Wake for TaskWaker {
     fn wake(self: Arc<Self>) {
-        wake(&self.ready_queue, self.task_id);
+        self.wake_by_ref();
     }
-}
 
-fn wake(ready_queue: &ReadyQueue, task_id: u64) {
-    let mut ready_queue = ready_queue.lock().unwrap_or_else(PoisonError::into_inner);
-    if !ready_queue.contains(&task_id) {
-        ready_queue.push_back(task_id);
+    fn wake_by_ref(self: &Arc<Self>) {
+        if !self.is_queued.swap(true, Ordering::Relaxed) {
+            self.ready_queue.lock().unwrap_or_else(PoisonError::into_inner).push_back(self.task_id);
+        }
     }
 }
 

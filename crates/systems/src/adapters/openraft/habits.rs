@@ -23,8 +23,6 @@ impl Choices {
 pub(super) struct Habits {
     /// The time that the state machine takes for each batch of entries.
     pub(super) apply_time: Duration,
-    /// The max number of entries that the log store returns to a replication task at a time.
-    pub(super) entries_per_read: u64,
     /// The max number of entries that a call carries. The transport reports a longer batch as partly accepted.
     pub(super) entries_per_call: usize,
     /// Whether the log store persists the commit index.
@@ -48,15 +46,14 @@ impl Habits {
         let zero = Duration::ZERO;
         Self {
             apply_time: choices.pick("apply_time", [zero, zero, zero, zero, heartbeat / 50, heartbeat / 5]),
-            entries_per_read: choices.pick("entries_per_read", [u64::MAX, u64::MAX, u64::MAX, 16]),
             entries_per_call: choices.pick("entries_per_call", [usize::MAX, usize::MAX, usize::MAX, 12]),
             saves_commit: choices.pick("saves_commit", [false, true]),
             sees_refused_connections: choices.pick("sees_refused_connections", [false, true]),
             serves_follower_reads: choices.pick("serves_follower_reads", [false, true]),
             triggers_heartbeats: choices.pick("triggers_heartbeats", [false, false, false, false, true]),
             triggers_purges: choices.pick("triggers_purges", [false, false, true]),
-            // With the default of 1000, few runs would be long enough to purge an entry or send a snapshot.
-            kept_entry_count: choices.pick("kept_entry_count", [0, 0, 1, 5]),
+            // With the default, few runs are long enough to purge an entry or send a snapshot.
+            kept_entry_count: choices.pick("kept_entry_count", [1000, 0, 0, 0, 0, 1, 1, 5]),
             purge_batch_size: choices.pick("purge_batch_size", [1, 1, 3]),
         }
     }

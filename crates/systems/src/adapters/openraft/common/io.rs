@@ -132,10 +132,6 @@ impl NodeIo {
         state.log[state.position(start.min(end))..state.position(end)].to_vec()
     }
 
-    pub(super) fn read_some_entries(&self, start: u64, end: u64) -> Vec<LogEntry> {
-        self.read_entries(start..end.min(start.saturating_add(self.habits.entries_per_read)))
-    }
-
     pub(super) fn store_vote(&self, vote: Vote) {
         self.state.borrow_mut().vote = Some(vote);
         self.enqueue(IoRequest::SaveVote(vote));

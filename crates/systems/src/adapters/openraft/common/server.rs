@@ -173,12 +173,13 @@ impl Server {
         // A scenario with `capacity` judges the library's speed, which a slow application would hide.
         let choices = Choices { seed: effects.sizes().is_none().then_some(start_state.luck) };
         let mut habits = Habits::draw(choices, Duration::from_nanos(start_state.heartbeat));
-        habits.saves_commit |= options.has_read_index && config::READS_NEED_SAVED_COMMIT;
+        // Without it, openraft may serve a read from a state machine that a restart has set back.
+        habits.saves_commit |= options.has_read_index;
         let io = SimulatedIo(Rc::new(NodeIo {
             node_id: start_state.node.0.into(),
             options: options.clone(),
             habits,
-            version: VersionState::new(choices, start_state),
+            version: VersionState::new(choices, start_state, effects.sizes()),
             state: RefCell::new(state),
         }));
         let config = config::complete(options.shared_config(start_state, &habits), &io, choices);

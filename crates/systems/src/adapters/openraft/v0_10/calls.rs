@@ -1,12 +1,13 @@
 //! The calls of an application that differ in openraft 0.10.
 
 use super::convert::{to_raft_members, to_sim_members};
+use super::executor::Instant;
 use super::io::{IoRequest, NodeIo, SimulatedIo};
 use super::openraft::async_runtime::watch::WatchReceiver;
 use super::openraft::errors::{ClientWriteError, RaftError};
 use super::openraft::raft::ClientWriteResponse;
 use super::openraft::raft::linearizable_read::Linearizer;
-use super::openraft::{EntryPayload, LinearizerOption, Precondition, ReadPolicy};
+use super::openraft::{EntryPayload, LinearizerOption, Precondition, RaftState, ReadPolicy};
 use super::{Raft, Types, members};
 use std::time::Duration;
 use whitewater_check::membership::Membership;
@@ -45,19 +46,21 @@ pub(super) async fn confirm_read(raft: &Raft, io: &NodeIo) -> ReadResult {
 }
 
 pub(super) async fn answer_read(raft: &Raft, io: &NodeIo, linearizer: Linearizer<Types>, command: Command) {
-    // The contract of `save_committed` requires this of a store that leaves it out.
-    if !io.habits.saves_commit && !io.version.has_recovered.get() {
-        raft.wait_for_recovery(None).await.expect("openraft runs");
-        io.version.has_recovered.set(true);
-    }
     linearizer.await_ready(raft).await.expect("openraft runs");
     io.enqueue(IoRequest::AnswerAt(0, command));
 }
 
 pub(super) async fn elect(raft: Raft, io: SimulatedIo) {
-    // Without a pre-vote, the node would vote for itself during the lease that it has promised to the leader.
-    let has_pre_vote = io.options.features.pre_vote == 1 || io.options.features.lease_reads == 1;
-    raft.trigger().elect(has_pre_vote).await.expect("openraft runs");
+    let features = io.options.features;
+    // Only a pre-vote respects the lease that the node has promised its leader. Without one, the application must.
+    if features.lease_reads == 1 && features.pre_vote == 0 {
+        let lease = Duration::from_millis(raft.config().election_timeout_max);
+        let renewal = raft.with_raft_state(RaftState::vote_last_modified).await.expect("openraft runs");
+        if renewal.is_some_and(|renewal| Instant::now() <= renewal + lease) {
+            return;
+        }
+    }
+    raft.trigger().elect(features.pre_vote == 1).await.expect("openraft runs");
 }
 
 /// `Done` means that `to` leads.

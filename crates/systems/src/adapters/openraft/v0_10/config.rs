@@ -4,13 +4,14 @@ use super::Choices;
 use super::io::NodeIo;
 use super::openraft::{Config, StepDownPolicy};
 use super::snapshot_transfer::PartialFile;
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
+use whitewater_sim::effects::Sizes;
 use whitewater_sim::replica::{Ability, StartState};
 
 pub(super) const UNTESTED: &str = "weighted and explicit quorums";
 
-/// `wait_for_recovery` does instead.
-pub(super) const READS_NEED_SAVED_COMMIT: bool = false;
+/// openraft limits a batch only by its number of entries, and leaves a limit in bytes to the log store.
+const MAX_BATCH_BYTES: u64 = 256 * 1024;
 
 /// 0 switches an option off.
 #[derive(Clone, Copy, Debug, Default)]
@@ -48,22 +49,25 @@ pub(super) struct VersionState {
     pub(super) syncs_in_background: bool,
     /// The max number of AppendEntries in flight in one stream.
     pub(super) window: usize,
+    /// The max number of entries that the log store returns to a replication task at a time.
+    pub(super) entries_per_read: u64,
     /// Whether reads wait only for the leader's no-op.
     pub(super) relaxes_reads: bool,
-    /// Whether the state machine is known to be as current as it was before the restart.
-    pub(super) has_recovered: Cell<bool>,
     /// The snapshot that each peer is sending.
     pub(super) partial_files: RefCell<Vec<Option<PartialFile>>>,
 }
 
 impl VersionState {
-    pub(super) fn new(choices: Choices, start_state: &StartState<'_>) -> Self {
+    pub(super) fn new(choices: Choices, start_state: &StartState<'_>, sizes: Option<Sizes>) -> Self {
         Self {
             syncs_in_background: choices.pick("syncs_in_background", [true, true, false]),
             window: choices.pick("window", [1, 1, 2, 16]),
+            entries_per_read: match sizes {
+                Some(sizes) => (MAX_BATCH_BYTES / sizes.entry).max(1),
+                None => choices.pick("entries_per_read", [u64::MAX, u64::MAX, u64::MAX, 16]),
+            },
             // All nodes must agree on this, and they share no seed.
             relaxes_reads: choices.seed.is_some() && start_state.voters == 5,
-            has_recovered: Cell::new(false),
             partial_files: RefCell::new(vec![None; start_state.voters.into()]),
         }
     }
@@ -73,7 +77,9 @@ pub(super) fn complete(shared: Config, io: &NodeIo, choices: Choices) -> Config 
     let Config { heartbeat_interval: heartbeat, election_timeout_min, election_timeout_max, .. } = shared;
     let number = |setting, small: u64| choices.pick(setting, [None, None, Some(small)]);
     let switch = |setting, value: bool| choices.pick(setting, [None, Some(value)]);
-    let step_down_delay = choices.pick("removed_leader_step_down", [election_timeout_min, 0]);
+    // openraft adds a heartbeat interval, and the checks allow a removed leader one election timeout in all.
+    let step_down_delay =
+        choices.pick("removed_leader_step_down", [(election_timeout_min - heartbeat) / 2, 0]);
     Config {
         enable_pre_vote: Some(io.options.features.pre_vote == 1),
         allow_log_reversion: Some(io.options.recovers_wiped),

@@ -18,7 +18,7 @@ impl RaftLogReader<Types> for SimulatedIo {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<LogEntry>> {
-        Ok(self.read_some_entries(start, end))
+        Ok(self.read_entries(start..end.min(start.saturating_add(self.version.entries_per_read))))
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {

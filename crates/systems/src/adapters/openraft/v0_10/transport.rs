@@ -28,14 +28,21 @@ pub(super) type VoteRequest = raft::VoteRequest<Types>;
 pub(super) type VoteResponse = raft::VoteResponse<Types>;
 pub(super) type RpcResult<T> = Result<T, RPCError<Types>>;
 
-/// The longest timeout of a call, as a multiple of openraft's `soft_ttl`.
-const MAX_TIMEOUT_FACTOR: u32 = 16;
-
 impl RaftNetworkFactory<Types> for SimulatedIo {
     type Network = PeerConnection;
 
     async fn new_client(&mut self, target: u64, _: &EmptyNode) -> PeerConnection {
-        PeerConnection { io: self.clone(), to: NodeId(target as u8), timeout: Cell::default() }
+        PeerConnection {
+            io: self.clone(),
+            to: NodeId(target as u8),
+            timeout: Cell::default(),
+            max_factor: 16,
+        }
+    }
+
+    /// openraft ignores a late response to a heartbeat, and sends no other heartbeat while it waits.
+    async fn new_heartbeat_client(&mut self, target: u64, node: &EmptyNode) -> PeerConnection {
+        PeerConnection { max_factor: 2, ..self.new_client(target, node).await }
     }
 }
 
@@ -47,6 +54,8 @@ pub(super) struct PeerConnection {
     to: NodeId,
     /// Twice the time that the last call took.
     timeout: Cell<Duration>,
+    /// The longest timeout, as a multiple of openraft's `soft_ttl`.
+    max_factor: u32,
 }
 
 impl PeerConnection {
@@ -56,7 +65,7 @@ impl PeerConnection {
 
     async fn finish(&self, call: Call, soft_ttl: Duration) -> RpcResult<Rc<Response>> {
         let start = Instant::now();
-        let limit = self.timeout.get().clamp(soft_ttl, soft_ttl * MAX_TIMEOUT_FACTOR);
+        let limit = self.timeout.get().clamp(soft_ttl, soft_ttl * self.max_factor);
         let result = executor::timeout(limit, call.response()).await;
         self.timeout.set((Instant::now() - start) * 2);
         let response = result.map_err(|_| NetworkError::new(&io::Error::from(io::ErrorKind::TimedOut)))?;

@@ -34,6 +34,8 @@ pub struct Sender<T>(Rc<Channel<T>>);
 pub struct Receiver<T> {
     channel: Rc<Channel<T>>,
     seen_version: u64,
+    /// The version at which this receiver last added a waker to the channel, and that waker.
+    registration: Option<(u64, Waker)>,
 }
 
 impl Watch for OrderedWatch {
@@ -80,7 +82,7 @@ impl<T> WatchSender<OrderedWatch, T> for Sender<T> {
     }
 
     fn subscribe(&self) -> Receiver<T> {
-        Receiver { channel: Rc::clone(&self.0), seen_version: self.0.version.get() }
+        Receiver { channel: Rc::clone(&self.0), seen_version: self.0.version.get(), registration: None }
     }
 }
 
@@ -111,9 +113,12 @@ impl<T> WatchReceiver<OrderedWatch, T> for Receiver<T> {
             if self.channel.sender_count.get() == 0 {
                 return Poll::Ready(Err(RecvError(())));
             }
-            let mut wakers = self.channel.wakers.borrow_mut();
-            if !wakers.iter().any(|waker| waker.will_wake(context.waker())) {
-                wakers.push(context.waker().clone());
+            let waker = context.waker();
+            // A task that also waits for something else polls this often, and must not add a waker each time.
+            if !self.registration.as_ref().is_some_and(|(at, added)| *at == version && added.will_wake(waker))
+            {
+                self.channel.wakers.borrow_mut().push(waker.clone());
+                self.registration = Some((version, waker.clone()));
             }
             Poll::Pending
         })
@@ -132,6 +137,6 @@ impl<T> WatchReceiver<OrderedWatch, T> for Receiver<T> {
 
 impl<T> Clone for Receiver<T> {
     fn clone(&self) -> Self {
-        Self { channel: Rc::clone(&self.channel), seen_version: self.seen_version }
+        Self { channel: Rc::clone(&self.channel), seen_version: self.seen_version, registration: None }
     }
 }

@@ -4,13 +4,11 @@ use super::Choices;
 use super::io::NodeIo;
 use openraft::Config;
 use std::time::Duration;
+use whitewater_sim::effects::Sizes;
 use whitewater_sim::replica::{Ability, StartState};
 
 /// The core waits for each write, so an event would only wait in its queue.
 pub(super) const UNTESTED: &str = "events during a write";
-
-/// A leader resumes its term after a restart, and would otherwise serve reads from a state machine that is behind.
-pub(super) const READS_NEED_SAVED_COMMIT: bool = true;
 
 /// 0.9 has no options of its own.
 #[derive(Clone, Copy, Debug, Default)]
@@ -35,7 +33,7 @@ pub(super) struct VersionState {
 }
 
 impl VersionState {
-    pub(super) fn new(choices: Choices, start_state: &StartState<'_>) -> Self {
+    pub(super) fn new(choices: Choices, start_state: &StartState<'_>, _: Option<Sizes>) -> Self {
         Self { backoff: Duration::from_nanos(start_state.heartbeat) * choices.pick("backoff", [10, 1]) }
     }
 }

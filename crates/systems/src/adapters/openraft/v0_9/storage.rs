@@ -14,10 +14,6 @@ impl RaftLogReader<Types> for SimulatedIo {
     async fn try_get_log_entries<R: RangeBounds<u64>>(&mut self, range: R) -> StorageResult<Vec<LogEntry>> {
         Ok(self.read_entries(range))
     }
-
-    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> StorageResult<Vec<LogEntry>> {
-        Ok(self.read_some_entries(start, end))
-    }
 }
 
 impl RaftLogStorage<Types> for SimulatedIo {
