@@ -3,6 +3,7 @@
 
 mod omnipaxos;
 mod openraft;
+mod openraft_0_10;
 mod openraft_adapter;
 mod raft_consensus;
 mod raft_io;

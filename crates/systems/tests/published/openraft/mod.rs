@@ -1,5 +1,6 @@
 //! Reproduces findings in openraft, on Tokio and without the simulator.
 
+mod deposed_leader;
 mod elections;
 mod store;
 
@@ -129,7 +130,7 @@ fn follower_panics_on_a_snapshot_that_conflicts_with_its_log() {
 }
 
 /// Runs a test on Tokio's paused clock, which skips the time in which every task waits.
-fn run<T>(test: impl Future<Output = T>) -> T {
+pub(crate) fn run<T>(test: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)

@@ -14,7 +14,7 @@ type StorageResult<T> = Result<T, StorageError<u64>>;
 
 #[derive(Clone, Default)]
 pub(super) struct Store {
-    log: Rc<RefCell<Vec<Entry<Types>>>>,
+    pub(super) log: Rc<RefCell<Vec<Entry<Types>>>>,
     vote: Rc<Cell<Option<Vote<u64>>>>,
     pub(super) purged: Rc<Cell<Option<LogId<u64>>>>,
     pub(super) snapshot: Rc<RefCell<Vec<u8>>>,

@@ -32,6 +32,8 @@ pub(super) struct IoState {
     pub(super) chunk_count: u64,
     /// Whether the state machine must take no time for the rest of this step.
     pub(super) applies_at_once: bool,
+    /// The number of snapshots that wait in the queue of the core, for which the same holds.
+    pub(super) queued_snapshot_count: u32,
     /// Dropping this ends the state machine's current pause.
     pub(super) apply_pause: Option<Sender<()>>,
     /// I/O requests that the adapter has not executed yet, in order.

@@ -245,6 +245,12 @@ impl Server {
     }
 
     fn execute_request(&mut self, request: IoRequest, effects: &mut Effects<'_, Self>) {
+        // A log store must serialize its writes, and the disk may reorder those that no sync separates.
+        if matches!(request, IoRequest::SaveVote(_) | IoRequest::SaveCommit(_))
+            && !self.waiting_for_sync.is_empty()
+        {
+            effects.sync();
+        }
         match request {
             IoRequest::SaveVote(vote) => disk::save_vote(vote, effects),
             IoRequest::SaveCommit(log_id) => disk::save_log_id(disk::COMMIT_KEY, log_id, effects),

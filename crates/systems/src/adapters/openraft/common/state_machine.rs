@@ -71,7 +71,8 @@ impl IoState {
 impl NodeIo {
     /// Takes the time that the state machine needs for a batch.
     pub(super) async fn pause_before_applying(&self) {
-        if !self.habits.apply_time.is_zero() && !self.state.borrow().applies_at_once {
+        let is_hurried = |state: &IoState| state.applies_at_once || state.queued_snapshot_count > 0;
+        if !self.habits.apply_time.is_zero() && !is_hurried(&self.state.borrow()) {
             let (sender, interruption) = oneshot::channel();
             self.state.borrow_mut().apply_pause = Some(sender);
             _ = executor::timeout(self.habits.apply_time, interruption).await;

@@ -46,6 +46,8 @@ pub(super) async fn confirm_read(raft: &Raft, io: &NodeIo) -> ReadResult {
 }
 
 pub(super) async fn answer_read(raft: &Raft, io: &NodeIo, linearizer: Linearizer<Types>, command: Command) {
+    // Each waiting read copies the metrics at every change, which on a slow follower would take most of the run.
+    let _turn = io.version.read_queue.lock().await;
     linearizer.await_ready(raft).await.expect("openraft runs");
     io.enqueue(IoRequest::AnswerAt(0, command));
 }

@@ -5,6 +5,7 @@ use super::io::NodeIo;
 use super::openraft::{Config, StepDownPolicy};
 use super::snapshot_transfer::PartialFile;
 use std::cell::RefCell;
+use tokio::sync::Mutex;
 use whitewater_sim::effects::Sizes;
 use whitewater_sim::replica::{Ability, StartState};
 
@@ -53,6 +54,8 @@ pub(super) struct VersionState {
     pub(super) entries_per_read: u64,
     /// Whether reads wait only for the leader's no-op.
     pub(super) relaxes_reads: bool,
+    /// Lets one read at a time wait for the state machine.
+    pub(super) read_queue: Mutex<()>,
     /// The snapshot that each peer is sending.
     pub(super) partial_files: RefCell<Vec<Option<PartialFile>>>,
 }
@@ -68,6 +71,7 @@ impl VersionState {
             },
             // All nodes must agree on this, and they share no seed.
             relaxes_reads: choices.seed.is_some() && start_state.voters == 5,
+            read_queue: Mutex::new(()),
             partial_files: RefCell::new(vec![None; start_state.voters.into()]),
         }
     }
@@ -96,7 +100,8 @@ pub(super) fn complete(shared: Config, io: &NodeIo, choices: Choices) -> Config 
             * choices.pick("install_snapshot_timeout", [1, 3]),
         max_append_entries: number("max_append_entries", 2),
         api_batch_capacity: number("api_batch_capacity", 2),
-        api_batch_linger_ms: number("api_batch_linger_ms", 1),
+        // A core that lingers may start its election in the step of a pre-vote request, which the checks would blame.
+        api_batch_linger_ms: number("api_batch_linger_ms", 1).filter(|_| io.options.features.pre_vote == 0),
         api_channel_size: number("api_channel_size", 1),
         notification_channel_size: number("notification_channel_size", 1),
         enable_unbounded_state_machine_buffer: switch("enable_unbounded_state_machine_buffer", true),

@@ -84,7 +84,10 @@ pub(super) async fn receive(
     }
     io.prepare_installation();
     let snapshot = Snapshot { meta: chunk.meta.clone(), snapshot: file };
+    // A core that waits for a batch of writes takes the snapshot in a later step.
+    io.state.borrow_mut().queued_snapshot_count += 1;
     let vote = raft.install_full_snapshot(chunk.vote, snapshot).await.ok()?.vote;
+    io.state.borrow_mut().queued_snapshot_count -= 1;
     let accepted = (vote == chunk.vote).then(|| to_sim_index(chunk.meta.last_log_id));
     Some(Response::InstallSnapshot { result: Ok(vote), accepted })
 }

@@ -52,7 +52,7 @@ impl RaftNetworkFactory<Types> for SimulatedIo {
 pub(super) struct PeerConnection {
     io: SimulatedIo,
     to: NodeId,
-    /// Twice the time that the last call took.
+    /// At least twice the time that the last call took.
     timeout: Cell<Duration>,
     /// The longest timeout, as a multiple of openraft's `soft_ttl`.
     max_factor: u32,
@@ -67,7 +67,8 @@ impl PeerConnection {
         let start = Instant::now();
         let limit = self.timeout.get().clamp(soft_ttl, soft_ttl * self.max_factor);
         let result = executor::timeout(limit, call.response()).await;
-        self.timeout.set((Instant::now() - start) * 2);
+        // The timeout shrinks slowly, because a quick call without entries says little about the next batch.
+        self.timeout.set(((Instant::now() - start) * 2).max(limit * 7 / 8));
         let response = result.map_err(|_| NetworkError::new(&io::Error::from(io::ErrorKind::TimedOut)))?;
         Ok(response.map_err(|error| Unreachable::new(&error))?)
     }
