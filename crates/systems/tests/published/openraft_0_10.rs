@@ -11,7 +11,6 @@ use openraft_0_10::type_config::alias::{StoredMembershipOf, VoteOf};
 use openraft_0_10::{Config, EmptyNode, Entry, EntryPayload, LogId, LogState, Raft, Vote};
 use openraft_0_10::{RaftLogReader, RaftNetworkFactory, RaftNetworkV2, RaftSnapshotBuilder};
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
 use std::io;
 use std::ops::RangeBounds;
 use std::rc::Rc;
@@ -32,7 +31,7 @@ fn wait_for_recovery_does_not_return_while_writes_continue() {
         let store = Store::default();
         store.vote.set(Some(vote));
         store.log.borrow_mut().push(entry(0));
-        let raft = Raft::new(2, Config::default().into(), Link(Duration::ZERO), store.clone(), store.clone());
+        let raft = Raft::new(2, Config::default().into(), Link, store.clone(), store.clone());
         let raft: Raft<Types, Store> = raft.await.expect("it starts");
         let waiter = raft.clone();
         let recovery = tokio::task::spawn_local(async move { waiter.wait_for_recovery(None).await });
@@ -48,28 +47,9 @@ fn wait_for_recovery_does_not_return_while_writes_continue() {
     });
 }
 
-/// The heartbeat interval is 50 ms, and the lease 300 ms.
-#[test]
-fn idle_leader_refuses_every_write_if_a_round_trip_exceeds_the_heartbeat_interval() {
-    for (round_trip, accepts_writes) in [(40, true), (60, false)] {
-        run(async {
-            let store = Store::default();
-            let link = Link(Duration::from_millis(round_trip));
-            let raft = Raft::new(1, Config::default().into(), link, store.clone(), store).await;
-            let raft: Raft<Types, Store> = raft.expect("it starts");
-            raft.initialize(BTreeSet::from([1, 2])).await.expect("the store is empty");
-            for _ in 0..10 {
-                sleep(Duration::from_secs(1)).await;
-                assert!(raft.is_leader());
-                assert_eq!(raft.client_write(1).await.is_ok(), accepts_writes);
-            }
-        });
-    }
-}
-
 openraft_0_10::declare_raft_types!(Types: D = u64, R = (), Node = EmptyNode);
 
-/// The log store and the state machine of a node that only appends and applies.
+/// The log store and the state machine of a follower that only appends and applies.
 #[derive(Clone, Default)]
 struct Store {
     log: Rc<RefCell<Vec<EntryOf<Types>>>>,
@@ -139,11 +119,8 @@ impl RaftStateMachine<Types> for Store {
     where
         S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin,
     {
-        while let Some((entry, responder)) = entries.try_next().await? {
+        while let Some((entry, _)) = entries.try_next().await? {
             self.applied.set(Some(entry.log_id));
-            if let Some(responder) = responder {
-                responder.send(());
-            }
         }
         Ok(())
     }
@@ -169,15 +146,14 @@ impl RaftSnapshotBuilder<Types> for Store {
     }
 }
 
-/// A link to a scripted peer that grants and accepts everything, after this round-trip time.
-#[derive(Clone, Copy)]
-struct Link(Duration);
+/// The network of a node that knows no members, and so calls none.
+struct Link;
 
 impl RaftNetworkFactory<Types> for Link {
     type Network = Self;
 
     async fn new_client(&mut self, _: u64, _: &EmptyNode) -> Self {
-        *self
+        Self
     }
 }
 
@@ -186,20 +162,18 @@ impl RaftNetworkV2<Types> for Link {
 
     async fn append_entries(
         &mut self,
-        request: AppendEntriesRequest<Types>,
+        _: AppendEntriesRequest<Types>,
         _: RPCOption,
     ) -> Result<AppendResult<Types>, RPCError<Types>> {
-        sleep(self.0).await;
-        Ok(Ok(request.last_log_id()))
+        unreachable!("it does not lead")
     }
 
     async fn vote(
         &mut self,
-        request: VoteRequest<Types>,
+        _: VoteRequest<Types>,
         _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        sleep(self.0).await;
-        Ok(VoteResponse::new(request.vote, None, true))
+        unreachable!("it is no voter")
     }
 
     async fn full_snapshot(

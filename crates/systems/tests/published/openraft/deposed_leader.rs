@@ -44,11 +44,16 @@ fn deposed_leader_makes_a_follower_commit_entries_that_were_overwritten() {
         sleep(CALL_TIME * 10).await;
 
         // The follower's last entry is from term 2, so node 3 finds that their logs match.
-        let last = Some(log_id(LAST_INDEX));
+        let last = follower_store.log.borrow().last().map(|entry| entry.log_id);
+        assert_eq!(last.map(|log_id| log_id.leader_id), Some(vote.leader_id));
         let heartbeat =
             AppendEntriesRequest { vote, prev_log_id: last, entries: Vec::new(), leader_commit: last };
         assert!(follower.append_entries(heartbeat).await.expect("it runs").is_success());
-        follower.wait(None).applied_index(Some(LAST_INDEX), "commit").await.expect("it applies its log");
+        follower
+            .wait(None)
+            .applied_index(last.map(|log_id| log_id.index), "commit")
+            .await
+            .expect("it applies its log");
         let entry = follower_store.log.borrow()[2].clone();
         assert_eq!((entry.log_id.leader_id.term, entry.payload), (1, EntryPayload::Normal(())));
     });

@@ -40,9 +40,9 @@ impl RaftNetworkFactory<Types> for SimulatedIo {
         }
     }
 
-    /// openraft ignores a late response to a heartbeat, and sends no other heartbeat while it waits.
+    /// openraft sends no other heartbeat while it waits for one, so the limit is lower: with the default timeouts, the lease.
     async fn new_heartbeat_client(&mut self, target: u64, node: &EmptyNode) -> PeerConnection {
-        PeerConnection { max_factor: 2, ..self.new_client(target, node).await }
+        PeerConnection { max_factor: 8, ..self.new_client(target, node).await }
     }
 }
 
