@@ -61,4 +61,6 @@ belongs to which bug is model-labelled, as are the remarks. `make released-bugs`
 The adapters use APIs that are missing before noraft 0.7, raft-rs 0.7, raft-io 0.10, omnipaxos 0.2.3, raftbare 0.2, raftlog 0.5 and
 raft-consensus 0.3, so earlier fixes are not listed. The later releases of the last two fix nothing in Raft. For hashicorp/raft, the list
 begins at 1.3.1. The adapter for etcd's raft builds only with 3.7.0, which has no later fix; see its [mutants](etcd-mutants.md) instead.
+
+[Ten fixes in openraft 0.10](../crates/bench/benches/released_bugs/openraft-0-10.toml) were listed before its adapter was written. They have not been run, and the totals leave them out.
 """

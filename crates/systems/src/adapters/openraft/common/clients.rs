@@ -24,7 +24,7 @@ pub(super) async fn read(raft: Raft, io: SimulatedIo, command: Command) {
         // Without a response, the client is sent to the leader.
         if let Ok(Ok(response)) = executor::timeout(limit, call.response()).await {
             let Response::ReadIndex(confirmed) = &*response else { unreachable!("the ID belongs to a read") };
-            result = calls::ReadResult::clone(confirmed);
+            result.clone_from(confirmed);
         }
     }
     match result {
