@@ -85,12 +85,9 @@ impl RaftNetwork<Types> for Link {
         let partial_end = (request.entries.len() > 1).then(|| request.entries[0].log_id);
         request.entries.truncate(1);
         sleep(CALL_TIME).await;
-        Ok(match follower.append_entries(request).await.expect("it runs") {
-            AppendEntriesResponse::Success if partial_end.is_some() => {
-                AppendEntriesResponse::PartialSuccess(partial_end)
-            }
-            response => response,
-        })
+        let response = follower.append_entries(request).await.expect("it runs");
+        let is_partial = response.is_success() && partial_end.is_some();
+        Ok(if is_partial { AppendEntriesResponse::PartialSuccess(partial_end) } else { response })
     }
 
     async fn vote(&mut self, request: VoteRequest<u64>, _: RPCOption) -> RpcResult<VoteResponse<u64>> {
