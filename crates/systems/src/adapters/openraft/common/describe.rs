@@ -69,7 +69,7 @@ pub(super) fn name(message: &Wire) -> Option<&'static str> {
         Wire::Nothing => None,
         Wire::Request { request, .. } => match **request {
             Request::PreVote(_) => Some("PreVote"),
-            // Unlike TimeoutNow, this goes to every voter, and the target waits until it has the leader's log.
+            Request::TransferLeader { is_for_target: true, .. } => Some("TimeoutNow"),
             Request::TransferLeader { .. } => Some("TransferLeader"),
             Request::ReadIndex => Some("ReadIndex"),
             Request::AppendEntries(_) | Request::Vote(_) | Request::InstallSnapshot(_) => None,

@@ -43,6 +43,8 @@ pub enum Request {
     TransferLeader {
         from: Vote,
         to: u64,
+        /// Whether the receiver is `to`. Every other voter gets this request too, and ends its lease.
+        is_for_target: bool,
         last_log_id: Option<LogId>,
     },
     /// A follower asks what it must apply before it serves a read.

@@ -158,6 +158,7 @@ impl RaftNetworkV2<Types> for PeerConnection {
         let request = Request::TransferLeader {
             from: *request.from_leader(),
             to: *request.to_node_id(),
+            is_for_target: *request.to_node_id() == u64::from(self.to.0),
             last_log_id: request.last_log_id().copied(),
         };
         // openraft only logs the response, so none is sent.
@@ -183,7 +184,7 @@ pub(super) async fn serve(
         Request::PreVote(request) => Response::PreVote(raft.pre_vote(request.clone()).await.ok()?),
         Request::InstallSnapshot(chunk) => snapshot_transfer::receive(raft, io, from, chunk).await?,
         Request::ReadIndex => Response::ReadIndex(calls::confirm_read(raft, io).await),
-        Request::TransferLeader { from, to, last_log_id } => {
+        Request::TransferLeader { from, to, last_log_id, .. } => {
             _ = raft.handle_transfer_leader(TransferLeaderRequest::new(*from, *to, *last_log_id)).await;
             return None;
         }
