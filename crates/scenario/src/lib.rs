@@ -24,6 +24,7 @@ mod migrate;
 mod model;
 pub mod predicate;
 mod random;
+mod releases;
 pub mod scenario;
 mod syntax;
 pub mod text;

@@ -1,6 +1,6 @@
 //! Formats durations, clock rates and node sets for reports.
 
-use crate::model::plan::Release;
+use crate::releases::Release;
 use whitewater_check::types::{Nanos, NodeId};
 
 /// Formats a virtual duration: in seconds to three decimals, or in a unit in which a shorter one is not 0.

@@ -9,9 +9,10 @@ from pathlib import Path
 from go_libraries import ETCD, HASHICORP
 from library import Library
 from report import INTRODUCTION, Reasons, mismatches, read_sections, render_section
+from rust_libraries import RUST_LIBRARIES
 
 # By the name of each one's table in reasons.toml, in the order of the report.
-LIBRARIES: dict[str, Library] = {"etcd": ETCD, "hashicorp": HASHICORP}
+LIBRARIES: dict[str, Library] = {"etcd": ETCD, "hashicorp": HASHICORP, **RUST_LIBRARIES}
 
 
 def main() -> int:

@@ -138,7 +138,7 @@ mod tests {
         }
         assert_eq!(
             (SUITE_VERSION, hasher.finalize()),
-            (5, 4_011_109_647),
+            (6, 4_064_610_711),
             "the counts of known failures depend on the suite: raise SUITE_VERSION, and record the kits' lists again"
         );
     }

@@ -12,4 +12,3 @@ pub mod per_node;
 pub mod plan;
 mod region_links;
 pub(crate) mod timeline;
-mod upgrade;

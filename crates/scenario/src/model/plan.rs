@@ -16,7 +16,7 @@ pub use crate::model::claims::{Claim, Quantifier};
 pub use crate::model::clients::{ClientRetries, DEFAULT_CLIENT_TIMEOUT, DEFAULT_OUTAGE_THRESHOLD};
 pub use crate::model::geography::{ClientPlace, Geography};
 pub use crate::model::timeline::{Awaited, Chaos, ChaosTrigger, FaultChoice, TimelineEntry, Trigger};
-pub use crate::model::upgrade::{Release, ReleasePlan};
+pub use crate::releases::{Release, ReleasePlan};
 
 use crate::model::action::Family;
 use crate::model::measure::{Measure, MeasureBound};
@@ -90,6 +90,12 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// Returns true if the plan needs the old release.
+    #[must_use]
+    pub fn has_two_releases(&self) -> bool {
+        self.releases.old_nodes != 0 || self.actions().any(|action| matches!(action, Action::Upgrade(..)))
+    }
+
     /// The bounds on measures that the plan expects.
     pub fn bounds(&self) -> impl Iterator<Item = MeasureBound> {
         self.expect

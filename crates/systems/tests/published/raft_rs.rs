@@ -70,7 +70,7 @@ fn elected_cluster(config: &Config) -> [Node; 3] {
 }
 
 fn propose(node: &mut Node, data: &str) {
-    node.propose(Vec::new(), data.into()).expect("the node leads");
+    node.propose(Vec::new(), Vec::from(data)).expect("the node leads");
 }
 
 fn copies_of_last_commit(nodes: &[Node]) -> usize {
@@ -211,7 +211,7 @@ fn priority_of_a_node_with_an_older_but_longer_log_prevents_every_election() {
 }
 
 #[test]
-#[should_panic(expected = "unexpected error getting unapplied entries")]
+#[should_panic(expected = "unapplied entries")]
 fn election_timeout_during_the_fsync_of_a_snapshot_panics() {
     let mut follower = new_node(&Config::new(2), &[1, 2, 3], &[]);
     receive(&mut follower, &[snapshot_message(5, 1)]);

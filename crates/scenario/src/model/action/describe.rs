@@ -5,7 +5,7 @@ use crate::model::action::node_names::{NodeNames, TargetField};
 use crate::model::action::{
     Action, AdminRequest, Direction, Interference, MessageSelector, ScriptedRequest, Target,
 };
-use crate::model::upgrade::Release;
+use crate::releases::Release;
 use crate::text::{format_duration, format_rate, node_ranges};
 
 impl Action {

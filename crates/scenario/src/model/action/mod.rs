@@ -18,8 +18,8 @@ pub use throttle::Throttle;
 
 use crate::model::action::degradation::LinkFault;
 use crate::model::action::node_names::TargetField;
-use crate::model::upgrade::Release;
 use crate::random::distribution::Distribution;
+use crate::releases::Release;
 use std::collections::BTreeMap;
 use whitewater_check::operation::Operation;
 use whitewater_check::types::{Nanos, NodeId};

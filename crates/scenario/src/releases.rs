@@ -1,6 +1,5 @@
 //! The two releases of an upgrade test, and which of them each node runs.
 
-use crate::model::plan::{Action, Plan};
 use whitewater_check::types::NodeId;
 
 /// One of the two builds of the system under test.
@@ -32,19 +31,11 @@ impl Release {
     }
 }
 
-/// Which release the nodes run until an [`Action::Upgrade`].
+/// Which release the nodes run until an `upgrade`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ReleasePlan {
     /// The nodes that start on the old release, as a bitmask.
     pub old_nodes: u64,
     /// In a control run, the release that stands in for both. The actions still select and restart the same nodes.
     pub control: Option<Release>,
-}
-
-impl Plan {
-    /// Returns true if the plan needs the old release.
-    #[must_use]
-    pub fn has_two_releases(&self) -> bool {
-        self.releases.old_nodes != 0 || self.actions().any(|action| matches!(action, Action::Upgrade(..)))
-    }
 }
