@@ -89,7 +89,9 @@ fn each_adapter_answers_only_the_requests_that_its_process_has_received() {
         for seed in 1..=12 {
             let mut plan = scenario.plan(seed);
             plan.system = SystemConfig { name: system.name.to_owned(), options: BTreeMap::new(), bug: None };
-            plan.network.in_order = system.name == "omnipaxos";
+            if system.name == "omnipaxos" {
+                plan.network = plan.network.in_order();
+            }
             for option in ["read_index", "follower_reads", "forward"] {
                 plan.system.options.insert(option.to_owned(), 1);
                 if runner.refusal(&plan).is_some() {

@@ -1,7 +1,8 @@
 //! Serves the requests of clients. The task that receives a request also answers it, so no other node or incarnation can.
 
 use super::io::{IoRequest, SimulatedIo};
-use super::network::{Call, Request, Response};
+use super::network::Call;
+use super::wire::{Request, Response};
 use super::{Raft, calls, executor};
 use std::time::Duration;
 use whitewater_check::types::{Command, NodeId};

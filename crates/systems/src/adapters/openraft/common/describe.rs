@@ -2,8 +2,8 @@
 
 use super::Vote;
 use super::convert::{to_sim_index, to_sim_position, to_sim_term};
-use super::network::{Request, Response, Wire};
-use super::state_machine::CHUNK_LEN;
+use super::snapshot::CHUNK_LEN;
+use super::wire::{Request, Response, Wire};
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Index, Term};
 

@@ -4,10 +4,10 @@
 //! order once openraft is idle. A write with a blocking sync is therefore durable before any later message is sent.
 
 use super::convert::to_sim_index;
-use super::network::{Response, Wire};
 use super::openraft::LogState;
 use super::options::Openraft;
-use super::state_machine::{Applied, StoredSnapshot};
+use super::snapshot::{Applied, StoredSnapshot};
+use super::wire::{Response, Wire};
 use super::{Habits, LogEntry, LogId, Types, Vote};
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -1,77 +1,17 @@
 //! Calls between nodes, on the simulator's messages.
 
 use super::io::{IoRequest, NodeIo, SimulatedIo};
-use super::transport::{AppendResult, ChunkRefusal, ChunkRequest, VoteRequest, VoteResponse};
-use super::{AppendEntriesRequest, LogId, Vote, calls, executor};
+use super::wire::{Request, Response, Wire};
+use super::{AppendEntriesRequest, executor};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 use tokio::sync::oneshot;
-use whitewater_check::types::{Index, NodeId};
+use whitewater_check::types::NodeId;
 
 /// Number of recent request IDs kept per peer.
 const MAX_RECENT_REQUEST_IDS: usize = 1000;
-
-/// A message between two nodes.
-#[derive(Clone, Debug, Default)]
-pub enum Wire {
-    /// No message. The default value for the simulator's unused message buffers.
-    #[default]
-    Nothing,
-    /// An RPC request.
-    Request {
-        /// Matches the response to the request.
-        id: u64,
-        /// The ID of the previous request in the same stream.
-        follows: Option<u64>,
-        /// The content.
-        request: Rc<Request>,
-    },
-    /// An RPC response with the ID of its request.
-    Response(u64, Rc<Response>),
-}
-
-/// An RPC request.
-#[derive(Debug)]
-#[allow(dead_code, reason = "0.9 has neither pre-votes nor transfers")]
-pub enum Request {
-    AppendEntries(AppendEntriesRequest),
-    Vote(VoteRequest),
-    PreVote(VoteRequest),
-    InstallSnapshot(ChunkRequest),
-    TransferLeader {
-        from: Vote,
-        to: u64,
-        /// Whether the receiver is `to`. Every other voter gets this request too, and ends its lease.
-        is_for_target: bool,
-        last_log_id: Option<LogId>,
-    },
-    /// A follower asks what it must apply before it serves a read.
-    ReadIndex,
-}
-
-/// An RPC response.
-#[derive(Debug)]
-#[allow(dead_code, reason = "0.9 has no pre-votes")]
-pub enum Response {
-    AppendEntries {
-        result: AppendResult,
-        /// The follower's vote if that is higher, or else the vote from the request.
-        vote: Vote,
-        /// The last log index of the request, if the follower accepted it.
-        accepted: Option<Index>,
-    },
-    Vote(VoteResponse),
-    PreVote(VoteResponse),
-    InstallSnapshot {
-        /// The follower's vote.
-        result: Result<Vote, ChunkRefusal>,
-        /// The snapshot's last index, if the follower has accepted its last chunk.
-        accepted: Option<Index>,
-    },
-    ReadIndex(calls::ReadResult),
-}
 
 /// An outstanding RPC. Dropping it discards the response.
 pub(super) struct Call {

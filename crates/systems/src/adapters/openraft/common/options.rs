@@ -1,14 +1,12 @@
 //! The adapter's options, and the settings that both versions of openraft have.
 
 use super::Habits;
-use super::config::{self, Features};
+use super::config::Features;
 use super::openraft::{Config, SnapshotPolicy};
-use super::server::Server;
-use super::state_machine::CHUNK_LEN;
+use super::snapshot::CHUNK_LEN;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::plan::{MEMBERS_OPTION, SystemConfig, Timing};
-use whitewater_sim::effects::Effects;
-use whitewater_sim::replica::{Ability, Limitation, StartState, System, Unsupported};
+use whitewater_sim::replica::{Ability, StartState, Unsupported};
 
 /// The openraft system with its options. 0 switches an option off, or selects its default.
 #[derive(Clone, Debug, Default)]
@@ -21,13 +19,11 @@ pub struct Openraft {
     pub(super) initial_voter_count: u8,
     /// The options that only this version has.
     pub(super) features: Features,
-    abilities: Vec<Ability>,
+    pub(super) abilities: Vec<Ability>,
 }
 
-impl System for Openraft {
-    type Replica = Server;
-
-    fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
+impl Openraft {
+    pub(super) fn parse(config: &SystemConfig) -> Result<Self, Unsupported> {
         if let Some(bug) = &config.bug {
             return Err(Unsupported(format!("openraft has no bug `{bug}` to plant")));
         }
@@ -64,7 +60,7 @@ impl System for Openraft {
         Ok(system)
     }
 
-    fn check_timing(timing: Timing) -> Result<(), Unsupported> {
+    pub(super) fn validate_timing(timing: Timing) -> Result<(), Unsupported> {
         let timeouts = (timing.election_timeout_min, timing.election_timeout_max);
         timed_config(timing.heartbeat, timeouts).validate().map(drop).map_err(|error| {
             Unsupported(format!(
@@ -73,25 +69,6 @@ impl System for Openraft {
         })
     }
 
-    /// A log must begin with the membership, and a term names its leader.
-    fn limitations() -> &'static [Limitation] {
-        &[Limitation::NoPreloading]
-    }
-
-    fn abilities(&self) -> &[Ability] {
-        &self.abilities
-    }
-
-    fn untested() -> Vec<&'static str> {
-        ["a durable state machine", "events during the installation of a snapshot", config::UNTESTED].into()
-    }
-
-    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
-        Server::start(self, &start_state, effects)
-    }
-}
-
-impl Openraft {
     pub(super) fn shared_config(&self, start_state: &StartState<'_>, habits: &Habits) -> Config {
         let default = timed_config(start_state.heartbeat, start_state.election_timeout);
         Config {

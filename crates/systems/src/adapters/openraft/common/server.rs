@@ -3,10 +3,11 @@
 use super::convert::{to_ids, to_sim_entry, to_sim_index};
 use super::executor::{self, Executor};
 use super::io::{IoRequest, IoState, NodeIo, SimulatedIo};
-use super::network::{Inbox, Wire};
+use super::network::Inbox;
 use super::openraft::ServerState;
 use super::options::Openraft;
-use super::state_machine::StoredSnapshot;
+use super::snapshot::StoredSnapshot;
+use super::wire::Wire;
 use super::{Choices, Habits, Raft, VersionState};
 use super::{calls, clients, config, describe, disk, members, status, transport};
 use std::cell::RefCell;

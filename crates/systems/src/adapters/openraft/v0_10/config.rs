@@ -104,6 +104,7 @@ pub(super) fn complete(shared: Config, io: &NodeIo, choices: Choices) -> Config 
         api_batch_linger_ms: number("api_batch_linger_ms", 1).filter(|_| io.options.features.pre_vote == 0),
         api_channel_size: number("api_channel_size", 1),
         notification_channel_size: number("notification_channel_size", 1),
+        state_machine_channel_size: number("state_machine_channel_size", 1),
         enable_unbounded_state_machine_buffer: switch("enable_unbounded_state_machine_buffer", true),
         broadcast_submitted_on_append: switch("broadcast_submitted_on_append", true),
         ..shared

@@ -18,8 +18,14 @@ mod network;
 mod options;
 #[path = "../common/server.rs"]
 mod server;
+#[path = "../common/snapshot.rs"]
+mod snapshot;
 #[path = "../common/state_machine.rs"]
 mod state_machine;
+#[path = "../common/system.rs"]
+mod system;
+#[path = "../common/wire.rs"]
+mod wire;
 
 mod calls;
 mod config;
@@ -30,9 +36,9 @@ mod storage;
 mod transport;
 mod watch;
 
-pub use self::network::Wire;
 pub use self::options::Openraft;
 pub use self::server::Server;
+pub use self::wire::Wire;
 
 use self::config::VersionState;
 use super::executor;

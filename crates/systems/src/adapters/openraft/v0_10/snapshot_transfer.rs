@@ -1,19 +1,12 @@
-//! Sends a snapshot in chunks, which openraft 0.10 leaves to the application.
+//! Splits a snapshot into chunks and assembles it again, which openraft 0.10 leaves to the application.
 
 use super::convert::to_sim_index;
 use super::io::NodeIo;
-use super::network::{Request, Response};
-use super::openraft::errors::{NetworkError, RPCError};
-use super::openraft::network::RPCOption;
 use super::openraft::type_config::alias::SnapshotMetaOf;
-use super::state_machine::CHUNK_LEN;
-use super::transport::{PeerConnection, RpcResult};
+use super::snapshot::CHUNK_LEN;
+use super::wire::Response;
 use super::{Raft, Snapshot, Types, Vote};
-use std::io;
 use whitewater_check::types::NodeId;
-
-/// How often a chunk is sent before the transfer fails, and openraft begins another.
-const MAX_ATTEMPTS: usize = 3;
 
 #[derive(Clone, Debug)]
 pub struct ChunkRequest {
@@ -35,36 +28,13 @@ pub(super) struct PartialFile {
     data: Vec<u8>,
 }
 
-/// Returns the follower's vote.
-pub(super) async fn send(
-    connection: &PeerConnection,
-    vote: Vote,
-    Snapshot { meta, snapshot: file }: Snapshot,
-    option: &RPCOption,
-) -> RpcResult<Vote> {
-    let mut follower_vote = vote;
-    for (number, data) in file.chunks(CHUNK_LEN).enumerate() {
+pub(super) fn split(vote: Vote, Snapshot { meta, snapshot: file }: Snapshot) -> Vec<ChunkRequest> {
+    let to_request = |(number, data): (usize, &[u8])| {
         let offset = number * CHUNK_LEN;
         let done = offset + data.len() == file.len();
-        let chunk = ChunkRequest { vote, meta: meta.clone(), offset: offset as u64, data: data.into(), done };
-        follower_vote = send_chunk(connection, chunk, option).await?;
-    }
-    Ok(follower_vote)
-}
-
-async fn send_chunk(connection: &PeerConnection, chunk: ChunkRequest, option: &RPCOption) -> RpcResult<Vote> {
-    let mut attempt_count = 0;
-    let response = loop {
-        attempt_count += 1;
-        match connection.call(Request::InstallSnapshot(chunk.clone()), option).await {
-            Err(RPCError::Network(_)) if attempt_count < MAX_ATTEMPTS => {}
-            result => break result?,
-        }
+        ChunkRequest { vote, meta: meta.clone(), offset: offset as u64, data: data.into(), done }
     };
-    let Response::InstallSnapshot { result, .. } = &*response else {
-        unreachable!("the ID belongs to a chunk")
-    };
-    Ok(result.map_err(|ChunkRefusal| NetworkError::new(&io::Error::other("a chunk is missing")))?)
+    file.chunks(CHUNK_LEN).enumerate().map(to_request).collect()
 }
 
 /// Returns `None` if openraft has stopped.

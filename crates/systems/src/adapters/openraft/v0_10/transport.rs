@@ -3,7 +3,7 @@
 use super::convert::to_sim_index;
 use super::executor::{self, Instant};
 use super::io::SimulatedIo;
-use super::network::{Call, Request, Response};
+use super::network::Call;
 use super::openraft::base::{BoxFuture, BoxStream};
 use super::openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use super::openraft::network::{RPCOption, stream_append_sequential};
@@ -11,6 +11,7 @@ use super::openraft::raft::{
     self, AppendError, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
 };
 use super::openraft::{EmptyNode, RaftNetworkFactory, RaftNetworkV2};
+use super::wire::{Request, Response};
 use super::{AppendEntriesRequest, Raft, Snapshot, Types, Vote, calls, snapshot_transfer};
 use futures_util::future::{Either, select};
 use futures_util::{Stream, StreamExt};
@@ -27,6 +28,9 @@ pub(super) type AppendResult = raft::AppendResult<Types>;
 pub(super) type VoteRequest = raft::VoteRequest<Types>;
 pub(super) type VoteResponse = raft::VoteResponse<Types>;
 pub(super) type RpcResult<T> = Result<T, RPCError<Types>>;
+
+/// How often a chunk is sent before the transfer fails, and openraft begins another.
+const MAX_ATTEMPTS: usize = 3;
 
 impl RaftNetworkFactory<Types> for SimulatedIo {
     type Network = PeerConnection;
@@ -144,7 +148,7 @@ impl RaftNetworkV2<Types> for PeerConnection {
         cancel: impl Future<Output = ReplicationClosed> + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
-        match select(pin!(cancel), pin!(snapshot_transfer::send(self, vote, snapshot, &option))).await {
+        match select(pin!(cancel), pin!(send_snapshot(self, vote, snapshot, &option))).await {
             Either::Left((closed, _)) => Err(closed.into()),
             Either::Right((result, _)) => Ok(SnapshotResponse::new(result?)),
         }
@@ -189,4 +193,33 @@ pub(super) async fn serve(
             return None;
         }
     })
+}
+
+/// Returns the follower's vote.
+async fn send_snapshot(
+    connection: &PeerConnection,
+    vote: Vote,
+    snapshot: Snapshot,
+    option: &RPCOption,
+) -> RpcResult<Vote> {
+    let mut follower_vote = vote;
+    for chunk in snapshot_transfer::split(vote, snapshot) {
+        follower_vote = send_chunk(connection, chunk, option).await?;
+    }
+    Ok(follower_vote)
+}
+
+async fn send_chunk(connection: &PeerConnection, chunk: ChunkRequest, option: &RPCOption) -> RpcResult<Vote> {
+    let mut attempt_count = 0;
+    let response = loop {
+        attempt_count += 1;
+        match connection.call(Request::InstallSnapshot(chunk.clone()), option).await {
+            Err(RPCError::Network(_)) if attempt_count < MAX_ATTEMPTS => {}
+            result => break result?,
+        }
+    };
+    let Response::InstallSnapshot { result, .. } = &*response else {
+        unreachable!("the ID belongs to a chunk")
+    };
+    Ok(result.map_err(|ChunkRefusal| NetworkError::new(&io::Error::other("a chunk is missing")))?)
 }

@@ -1,7 +1,8 @@
 //! The storage traits of openraft 0.9.
 
 use super::io::{IoRequest, SimulatedIo};
-use super::state_machine::{Applied, SnapshotBuilder, StoredSnapshot};
+use super::snapshot::{Applied, StoredSnapshot};
+use super::state_machine::SnapshotBuilder;
 use super::{LogEntry, LogId, Snapshot, StoredMembership, Types, Vote};
 use openraft::storage::{LogFlushed, RaftLogStorage, RaftStateMachine};
 use openraft::{EmptyNode, LogState, RaftLogReader, RaftSnapshotBuilder, SnapshotMeta, StorageError};

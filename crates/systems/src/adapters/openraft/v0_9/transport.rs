@@ -2,7 +2,8 @@
 
 use super::convert::to_sim_index;
 use super::io::SimulatedIo;
-use super::network::{Call, Request, Response};
+use super::network::Call;
+use super::wire::{Request, Response};
 use super::{AppendEntriesRequest, Raft, Types, calls};
 use openraft::error::{Infallible, InstallSnapshotError, RPCError, RaftError, RemoteError, Unreachable};
 use openraft::network::{Backoff, RPCOption};
