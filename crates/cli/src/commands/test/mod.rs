@@ -86,9 +86,7 @@ pub(crate) fn test(
     }
     check_name_filters(test_args, &scenarios)?;
     baseline.check_recording(&rows)?;
-    if budget.has_random_seeds {
-        eprint(format_args!("random seeds; to reproduce: --first-seed {}", budget.first_seed));
-    }
+    announce_random_seeds(&budget);
     let scope =
         Scope { names_raft, tests_cluster: !rows.is_empty() || test_args.regressions, tested_components };
     let mut regressions = RegressionTarget {
@@ -125,6 +123,12 @@ pub(crate) fn test(
         save_regressions(report, global_args)?;
         baseline.save(report, |name| is_left_out(name, test_args, &budget))
     })
+}
+
+fn announce_random_seeds(budget: &TestBudget) {
+    if budget.has_random_seeds {
+        eprint(format_args!("random seeds; to reproduce: --first-seed {}", budget.first_seed));
+    }
 }
 
 fn is_left_out(name: &str, test_args: &TestArgs, budget: &TestBudget) -> bool {
