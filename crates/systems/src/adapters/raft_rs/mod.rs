@@ -128,6 +128,12 @@ impl System for RaftRs {
         let store = Store::recover(&start_state, members, commit_index, &options);
         let node =
             RawNode::new(&config, store, &logger).expect("raft-rs rejected its configuration or storage");
+        // The seeded timeouts would hide a fork that draws none.
+        assert!(
+            (config.min_election_tick..config.max_election_tick)
+                .contains(&node.raft.randomized_election_timeout()),
+            "raft-rs drew an election timeout outside the configured range"
+        );
         let election_timeout_range = (config.min_election_tick, config.max_election_tick - 1);
         let mut server = Server {
             requests: Requests::new(config.id, effects.clock()),
