@@ -13,7 +13,7 @@ mutants: ## test mechanical mutants of the C example and of etcd's raft, and wri
 released-bugs: ## test earlier releases of other libraries, and write the report; needs Python, Go and three CPU hours
 	cargo build --release --package whitewater-cli
 	python3 crates/bench/benches/released_bugs $(TARGET)/release/whitewater $(TARGET)/released-bugs --report reports/released-bugs.md
-reach: ## measure how much of each library its adapter drives, and write the report; REACH=etcd selects one; needs Python, Go and llvm-tools
+reach: ## measure how much of each library its adapter drives, and write the report; REACH=etcd selects one; needs Python, Go, llvm-tools and a CPU hour
 	cargo build --release --package whitewater-cli
 	python3 crates/bench/benches/reach $(TARGET)/release/whitewater $(REACH) --report reports/reach.md
 samples: ## the sample pages and exports

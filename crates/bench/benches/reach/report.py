@@ -13,7 +13,8 @@ INTRODUCTION = f"""\
 
 A bug in code that no run executes cannot be found. For each library, this page gives the statements of its consensus code that the default
 profile of `whitewater test` executes, with the adapter's own project file. It says what the rest is for each file below {GOAL_PERCENT}%.
-It then lists the public functions, methods and settings that the adapter's source never refers to, and the adapter's options that no run varies.
+For a library in Rust, a statement is a code region of LLVM's coverage.
+The page then lists the public functions, methods and settings that the adapter's source never refers to, and the adapter's options that no run varies.
 
 `make reach` writes this page, and `make reach REACH=NAME` one section of it. It fails unless
 [`reasons.toml`](../crates/bench/benches/reach/reasons.toml) explains exactly these gaps. The reasons are model-labelled.

@@ -23,6 +23,17 @@ def without_comments(source: str) -> str:
 
 
 @dataclass(frozen=True)
+class ApiType:
+    """A type whose methods and fields an application uses to run a node."""
+
+    name: str
+    # The file or folder that defines it.
+    place: str
+    # How the adapter's expressions of this type end. Several types have methods of one name.
+    receiver: str
+
+
+@dataclass(frozen=True)
 class RustLibrary:
     title: str
     # The name of the system, of its feature and of its project file.
@@ -32,8 +43,7 @@ class RustLibrary:
     # The adapter's folders in crates/systems/src/adapters.
     adapter: tuple[str, ...]
     files: tuple[str, ...]
-    # The types whose methods and fields an application uses to run a node, each with its file.
-    types: dict[str, str]
+    types: tuple[ApiType, ...]
 
     def measure(self, whitewater: Path, folder: Path) -> Reach:
         """`whitewater` is not used, because the library is a part of the command."""
@@ -82,16 +92,28 @@ class RustLibrary:
             "".join(file.read_text() for folder in self.adapter for file in (SYSTEMS / "src/adapters" / folder).rglob("*.rs"))
         )
         api: dict[str, bool] = {}
-        for name, file in self.types.items():
-            code = without_comments((source / file).read_text())
+        for api_type in self.types:
+            name = api_type.name
+            files = sorted(file for file in source.rglob("*.rs") if file.is_relative_to(source / api_type.place))
+            code = without_comments("".join(file.read_text() for file in files))
+            call = rf"(\b{re.escape(api_type.receiver)}\s*\.|\b{name}::)"
             for block in re.findall(rf"^impl(?:<[^\n]*?>)? {name}\b.*?^}}", code, re.MULTILINE | re.DOTALL):
                 for method in re.findall(r"^    pub (?:async )?fn (\w+)", block, re.MULTILINE):
-                    api[f"{name}::{method}"] = re.search(rf"(\.|{name}::){method}(\(|::<)", adapter) is not None
+                    api[f"{name}::{method}"] = re.search(rf"{call}{method}(\(|::<)", adapter) is not None
             for block in re.findall(rf"^pub struct {name} {{.*?^}}", code, re.MULTILINE | re.DOTALL):
                 for field in re.findall(r"^    pub (\w+):", block, re.MULTILINE):
+                    # A method of the same name only reads the field.
                     api[f"{name}::{field}"] = re.search(rf"\b{field}(:|,| =) ?", adapter) is not None
         return api
 
+
+OPENRAFT_FILES = ("engine", "core/raft_core.rs", "core/sm", "replication", "progress", "proposer", "membership", "raft_state")
+OPENRAFT_TYPES = (
+    ApiType("Raft", "raft", "raft"),
+    ApiType("Trigger", "raft", "trigger()"),
+    ApiType("RuntimeConfigHandle", "raft", "runtime_config()"),
+    ApiType("Config", "config/config.rs", "config"),
+)
 
 # By the name of each one's table in reasons.toml.
 RUST_LIBRARIES = {
@@ -104,6 +126,22 @@ RUST_LIBRARIES = {
             "raft.rs", "raw_node.rs", "raft_log.rs", "log_unstable.rs", "read_only.rs", "tracker.rs", "tracker/progress.rs",
             "tracker/inflights.rs", "confchange", "quorum",
         ),
-        types={"RawNode": "raw_node.rs", "Config": "config.rs"},
+        types=(ApiType("RawNode", "raw_node.rs", "node"), ApiType("Config", "config.rs", "config")),
+    ),
+    "openraft": RustLibrary(
+        title="openraft 0.9",
+        system="openraft",
+        package="openraft-0.9.",
+        adapter=("openraft/common", "openraft/v0_9"),
+        files=(*OPENRAFT_FILES, "quorum"),
+        types=OPENRAFT_TYPES,
+    ),
+    "openraft-0-10": RustLibrary(
+        title="openraft 0.10",
+        system="openraft-0-10",
+        package="openraft-0.10.",
+        adapter=("openraft/common", "openraft/v0_10"),
+        files=(*OPENRAFT_FILES, "core/heartbeat", "core/linearizable_read"),
+        types=OPENRAFT_TYPES,
     ),
 }
