@@ -62,5 +62,5 @@ The adapters use APIs that are missing before noraft 0.7, raft-rs 0.7, raft-io 0
 raft-consensus 0.3, so earlier fixes are not listed. The later releases of the last two fix nothing in Raft. For hashicorp/raft, the list
 begins at 1.3.1. The adapter for etcd's raft builds only with 3.7.0, which has no later fix; see its [mutants](etcd-mutants.md) instead.
 
-[Ten fixes in openraft 0.10](../crates/bench/benches/released_bugs/openraft-0-10.toml) were listed before its adapter was written. They have not been run, and the totals leave them out.
+The totals leave out [ten bugs that openraft 0.10 fixed](openraft-bugs.md), which had to be put back into a later release.
 """
