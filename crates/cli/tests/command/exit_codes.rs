@@ -59,7 +59,7 @@ impl Runner for StubRunner {
             "wavers" => verdict.digest = RUN_COUNT.fetch_add(1, Ordering::Relaxed),
             "breaks-the-tool" if !is_startup_check => panic!("a mistake of the tool"),
             "breaks-the-tool" => {}
-            "hangs" if plan.seed == 7 => loop {
+            "hangs" if plan.seed == 7 && !is_startup_check => loop {
                 std::thread::park();
             },
             "hangs" => {}

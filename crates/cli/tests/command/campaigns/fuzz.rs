@@ -238,6 +238,28 @@ fn hung_run_fails_the_campaign_and_is_reported_with_its_seed() {
 
 #[test]
 #[ignore = "slow"]
+fn test_that_a_hung_run_has_ended_is_not_compared_with_the_baseline() {
+    let folder = temp_dir_with("test-hangs", &[("whitewater.toml", "system = 'obedient'\n")]);
+    let [project, output, reports] = ["whitewater.toml", "out", "reports"].map(|name| folder.join(name));
+    let test = |options: &[&str]| {
+        let paths =
+            ["--project", path_str(&project), "-o", path_str(&output), "--report-dir", path_str(&reports)];
+        let argv = [&["whitewater", "test", "-k", "baseline-calm", "-j", "1"], &paths[..], options].concat();
+        command(
+            argv.into_iter().map(OsString::from).collect::<Vec<_>>(),
+            STUB_SYSTEMS,
+            &AtomicBool::new(false),
+        )
+    };
+    test(&["--record-baseline"]);
+    assert_eq!(test(&["--bug", "hangs"]), Exit::Violated);
+    let printed = fs::read_to_string(output).unwrap();
+    assert!(printed.contains("not compared with the baseline"), "{printed}");
+    assert!(!printed.contains("--record-baseline"), "{printed}");
+}
+
+#[test]
+#[ignore = "slow"]
 fn ndjson_reports_failed_runs_before_the_summary() {
     let (_, printed, _) = fuzz_stub_system("fuzz-lines", &["--bug", "violates", "--format", "ndjson"]);
     let lines: Vec<Value> = printed.lines().map(|line| serde_json::from_str(line).unwrap()).collect();

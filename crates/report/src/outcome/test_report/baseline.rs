@@ -49,7 +49,8 @@ impl TestReport {
     /// `None` without a baseline, and while runs are missing: the first seeds to finish are no fair sample.
     fn baseline_comparison(&self) -> Option<&BaselineComparison> {
         let suite = self.suite.as_ref()?;
-        let has_all_runs = !self.interrupted && !self.failed_fast && self.record.shards.are_complete();
+        let has_stopped_early = self.interrupted || self.failed_fast || !self.record.hung.is_empty();
+        let has_all_runs = !has_stopped_early && self.record.shards.are_complete();
         let baseline = suite.baseline.as_ref().filter(|_| has_all_runs)?;
         let compare =
             || BaselineComparison::new(baseline, &self.record.results(), &suite.left_out_of_baseline);
