@@ -17,6 +17,7 @@ use omnipaxos::messages::sequence_paxos::PaxosMsg;
 use omnipaxos::storage::{Entry as LibraryEntry, NoSnapshot, StopSign, Storage, StorageOp, StorageResult};
 use omnipaxos::{ClusterConfig, OmniPaxos, OmniPaxosConfig, ServerConfig};
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::rc::Rc;
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
@@ -85,6 +86,7 @@ impl System for Omnipaxos {
             storage,
             tick_interval: start_state.heartbeat,
             last_applied: 0,
+            waiting_requests: BTreeSet::new(),
             first_changed_index: None,
         };
         server.flush_effects(effects);
@@ -294,6 +296,9 @@ pub struct Server {
     storage: RecordingStorage,
     tick_interval: Nanos,
     last_applied: usize,
+    /// The commands that this process has proposed and not answered. A ballot does not tell them apart, because a new
+    /// leader accepts its predecessor's entries again.
+    waiting_requests: BTreeSet<u64>,
     first_changed_index: Option<Index>,
 }
 
@@ -320,6 +325,7 @@ impl Replica for Server {
             Event::Request { command, .. } => match self.paxos.get_current_leader() {
                 Some((leader, _)) if leader == to_paxos_id(self.id) => {
                     let proposal = Proposal { command: Some(command), term: 0 };
+                    self.waiting_requests.insert(command.word());
                     self.paxos.append(proposal).expect("the cluster never changes");
                 }
                 leader => {
@@ -451,7 +457,10 @@ impl Server {
             let Entry { term: accepted_term, command } = self.entry(self.last_applied as Index);
             effects.apply(self.last_applied as Index, command);
             let should_reply = is_leader && accepted_term == ballot_to_term(self.paxos.get_promise());
-            if let Some(command) = command.filter(|_| should_reply) {
+            if let Some(command) = command
+                && should_reply
+                && self.waiting_requests.remove(&command.word())
+            {
                 effects.reply(command, self.last_applied as Index);
             }
         }
