@@ -124,7 +124,9 @@ def test_options_reach_the_children_and_the_replay(bank):
 def test_interpreter_options_reach_the_children(bank):
     bank.edit(TEST, "():", "():\n    if not __debug__: Bank.restore = lambda self, data: None")
     assert "PYTHONOPTIMIZE=1" in bank.run("python -O -m pytest", 1)
-    assert "PYTHON_LAZY_IMPORTS=all" in bank.run("python -O -X lazy_imports=all -m pytest", 1)
+    # pytest itself does not start with this option.
+    settings = "import whitewater_testing; print(whitewater_testing._interpreter_settings())"
+    assert "'PYTHON_LAZY_IMPORTS': 'all'" in bank.run(f"python -X lazy_imports=all -c '{settings}'")
     assert "not tested: setup that reads the value of -k" in bank.run("pytest -s -k machine")
 
 
