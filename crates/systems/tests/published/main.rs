@@ -85,7 +85,8 @@ fn each_adapter_answers_only_the_requests_that_its_process_has_received() {
         load_scenario(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios/campaign/small.json"));
     let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
     for system in SYSTEMS.iter().chain(THIRD_PARTY).filter(|system| !system.name.starts_with("whitewater")) {
-        let (mut runner, mut reply_count) = ((system.runner)(), 0);
+        let mut runner = (system.runner)();
+        let mut reply_count = 0;
         for seed in 1..=12 {
             let mut plan = scenario.plan(seed);
             plan.system = SystemConfig { name: system.name.to_owned(), options: BTreeMap::new(), bug: None };

@@ -34,7 +34,8 @@ impl Server {
     /// Whether the node must not start an election. The library panics if it looks for entries that a snapshot has
     /// replaced, or wins with entries that are not durable.
     pub(super) fn refuses_election(&self) -> bool {
-        let (raft, log) = (&self.node.raft, &self.node.raft.raft_log);
+        let raft = &self.node.raft;
+        let log = &self.node.raft.raft_log;
         let wins_at_once = || {
             let members = self.members();
             to_sim_id(raft.id).is_some_and(|node| members.voters | members.outgoing == node.bit())

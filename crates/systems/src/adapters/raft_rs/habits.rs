@@ -93,7 +93,9 @@ impl Server {
     }
 
     fn retune(&mut self) {
-        let (is, node, is_on) = (self.options.is, &mut self.node, self.dice.one_in(2));
+        let is = self.options.is;
+        let node = &mut self.node;
+        let is_on = self.dice.one_in(2);
         match self.dice.below(8) {
             0 => node.ping(),
             1 => node.skip_bcast_commit(is_on),

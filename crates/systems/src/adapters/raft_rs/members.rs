@@ -23,7 +23,8 @@ impl Server {
 
     /// Proposes the target membership. The crate turns a change into a no-op while another is in progress.
     pub(super) fn propose_membership(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
-        let (current, raft) = (self.members(), &self.node.raft);
+        let current = self.members();
+        let raft = &self.node.raft;
         let is_early = current.is_joint() || raft.has_pending_conf();
         // A request for the present voters and learners is no change, and the crate would take it for leaving.
         let is_reached = Membership { outgoing: 0, ..current } == target;
@@ -50,7 +51,8 @@ impl Server {
         let change = self.conf_change_between(Membership { outgoing: 0, ..current }, next);
         match change.get_changes() {
             [single] if is_single && self.options.is.v1_changes => {
-                let (change_type, node_id) = (single.change_type, single.node_id);
+                let change_type = single.change_type;
+                let node_id = single.node_id;
                 self.node.propose_conf_change(
                     context,
                     ConfChange { change_type, node_id, ..ConfChange::default() },

@@ -410,7 +410,8 @@ impl Server {
     }
 
     fn compact_log_if_due(&mut self, effects: &mut Effects<'_, Self>) {
-        let (raft, snapshot_every) = (&self.node.raft, self.options.snapshot_every);
+        let raft = &self.node.raft;
+        let snapshot_every = self.options.snapshot_every;
         let is_log_needed = |flow: &FlowControl| {
             raft.prs().iter().any(|(peer, progress)| {
                 flow.needs_entry(*peer, progress, raft.raft_log.applied, self.tick_count)

@@ -148,7 +148,9 @@ impl Server {
         messages: Vec<Message>,
         effects: &mut Effects<'_, Self>,
     ) {
-        let (number, is_written, term) = (ready.number(), ready.must_sync(), self.node.raft.term);
+        let number = ready.number();
+        let is_written = ready.must_sync();
+        let term = self.node.raft.term;
         let snapshot_index = ready.snapshot().get_metadata().index;
         self.node.advance_append_async(ready);
         if is_written {

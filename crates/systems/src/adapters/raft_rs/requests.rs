@@ -48,7 +48,9 @@ impl Server {
         if self.awaits_durable_term() {
             return effects.refuse(command, NotLeader { hint: None });
         }
-        let (raft, is, requests) = (&self.node.raft, self.options.is, &mut self.requests);
+        let raft = &self.node.raft;
+        let is = self.options.is;
+        let requests = &mut self.requests;
         let (is_leader, leader) = (raft.state == StateRole::Leader, to_sim_id(raft.leader_id));
         let is_read_index = read_only && is.read_index;
         let may_forward = leader.is_some() && if is_read_index { is.follower_reads } else { is.forward };
