@@ -81,6 +81,31 @@ fn failure_pages_are_legible_at_every_window_size() {
     }
 }
 
+/// A script that selects the violation and each line of the explanation. It returns those steps whose details are cut
+/// off, and by how many pixels the height of the diagram has varied.
+const FIND_CUT_OFF_DETAILS_SCRIPT: &str = "
+    const [details, stage] = ['step', 'stage'].map((id) => document.getElementById(id)), heights = [];
+    const cutOff = [page.opening(), ...page.stops].filter((moment) => {
+      page.select(moment);
+      heights.push(stage.clientHeight);
+      return details.scrollHeight > details.clientHeight || details.getBoundingClientRect().bottom > innerHeight;
+    });
+    return [cutOff, Math.max(...heights) - Math.min(...heights)];";
+
+#[test]
+fn details_of_a_step_fit_on_a_laptop_without_resizing_the_diagram() {
+    let browser = Browser::open(1366, 1000, false);
+    browser.set_viewport(1280, 800, false);
+    for page in [figure_8_page("details.html"), stale_read_page(), membership_bug_page()] {
+        browser.visit(&page);
+        save_screenshot(&browser, &format!("{}-1280.png", page.file_stem().unwrap().display()));
+        let result = browser.eval(FIND_CUT_OFF_DETAILS_SCRIPT);
+        assert_eq!(result[0], json!([]), "{}", page.display());
+        // The borders of the entries change the height of the logs a little.
+        assert!(result[1].as_u64() <= Some(4), "{}: {result}", page.display());
+    }
+}
+
 #[test]
 fn explanation_begins_on_the_first_screen_of_a_phone() {
     let browser = Browser::open(1366, 768, false);

@@ -189,6 +189,24 @@ fn page_opens_at_the_violation_and_supports_stepping() {
 }
 
 #[test]
+fn stepping_past_the_last_step_in_focus_moves_by_one_step() {
+    let browser = Browser::open(1280, 800, false);
+    browser.visit(&figure_8_page("next.html"));
+    for (button, expected) in [("#next", "#s=35"), ("#next", "#s=36"), ("#back", "#s=35"), ("#back", "#s=34")]
+    {
+        browser.click(button);
+        assert_eq!(browser.eval_text("return location.hash"), expected);
+    }
+
+    browser.visit(&write_html_report("next-passed.html", &["scenarios/paper/figure-8.json"]));
+    browser.click("#to-diagram");
+    browser.press_key("h");
+    let last_event = browser.eval("page.select(page.run.head.story.at(-1).moment); return page.moment");
+    browser.click("#next");
+    assert_eq!(browser.eval("return page.moment - 1"), last_event);
+}
+
+#[test]
 fn page_of_a_passing_run_lists_faults_and_elections() {
     let browser = Browser::open(1280, 900, false);
     browser.visit(&write_html_report("held.html", &["scenarios/paper/figure-8.json"]));

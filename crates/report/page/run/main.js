@@ -185,11 +185,13 @@ class Page {
     return true;
   }
 
-  // The next moment: any, or one in focus while the rest is faded.
+  // The next moment: any, or one in focus while the rest is faded. Nothing faded is skipped after the violation, or after
+  // the last line of the list.
   step(by) {
     const { run } = this;
     let moment = this.moment + by;
-    const dull = (at) => at > 0 && at < run.count - 1 && (this.only && this.axis.mode === "focus"
+    const focusEnd = run.head.finding ? this.opening() : Math.max(...this.stops);
+    const dull = (at) => at > 0 && at < run.count - 1 && at !== focusEnd && (this.only && this.axis.mode === "focus" && at < focusEnd
       ? !this.lit.has(run.c.moment_step[at]) && !this.stops.has(at)
       : this.folding && run.c.moment_step[at] > 0 && run.folded[run.begin[run.c.moment_step[at]]] === 1);
     while (dull(moment)) moment += Math.sign(by);
