@@ -31,6 +31,14 @@ export function describeNode(run, node, moment) {
   return `${nodeName(node)}: ${up ? `${ROLES[role]} in term ${term}` : "down"}`;
 }
 
+/** A sentence about the timeline's actions from a trace record on, if there are any. @param {RunModel} run @param {number} from @returns {string | undefined} */
+export function describeLaterActions(run, from) {
+  const [next, ...rest] = [...run.whats.keys()].filter((place) => place >= from && run.whats[place] === "act");
+  if (next === undefined) return undefined;
+  const action = run.words(next).replace(/^action \d+: /, "").split(/ {2,}/)[0];
+  return `Still scheduled: ${action} at ${(run.c.time[next] / 1e9).toFixed(3)}s${rest.length ? `, and ${rest.length} more` : ""}.`;
+}
+
 /** An action comes after all steps at its time. Returns the last of those. @param {RunModel} run @param {number} moment @returns {number} */
 export function lastSimultaneous(run, moment) {
   const times = run.c.moment_time;

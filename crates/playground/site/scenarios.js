@@ -14,6 +14,7 @@ const PLAIN = `{
 }
 `;
 
+/** The crash names its node. One of “the leader” would wait for the successor of a leader that the visitor has crashed. */
 const ELECTION = `{
   "version": 1,
   "name": "election",
@@ -25,7 +26,7 @@ const ELECTION = `{
   "network": { "latency": { "uniform": ["4ms", "6ms"] } },
   "disk": { "sync": "100us" },
   "timeline": [
-    { "when": "leader elected", "after": "130ms", "do": { "crash": { "node": "leader" } } }
+    { "when": "leader elected", "after": "130ms", "do": { "crash": { "node": "n2" } } }
   ]
 }
 `;

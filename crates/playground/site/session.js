@@ -1,5 +1,6 @@
 // The run on the screen, changes to it, and the earlier runs that undo returns to.
 
+import { describeLaterActions } from "./actions.js";
 import { byId } from "./dom.js";
 import { fillForm, lockFields, readForm, text } from "./form.js";
 import { LESSONS } from "./lessons.js";
@@ -62,7 +63,8 @@ export async function change({ edit, done }) {
   const lesson = position && LESSONS[position.lesson].steps[position.step].exercise ? position : undefined;
   const { page, run } = await show({ ...setup, edits: [...setup.edits, edit] }, { form, camera: viewer.camera, lesson });
   page.select(page.run.momentAfter(run.changed_at - 1));
-  status.textContent = `${done} The run is the same up to here. Press “play” to watch what follows, or make another change.`;
+  const later = describeLaterActions(page.run, run.changed_at) ?? "The run is the same up to here.";
+  status.textContent = `${done} ${later} Press “play” to watch what follows, or make another change.`;
 }
 
 /** @returns {Promise<void>} */

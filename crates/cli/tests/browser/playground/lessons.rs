@@ -2,6 +2,7 @@
 
 use super::{Playground, Screen, patched_site};
 use crate::{save_screenshot, server};
+use serde_json::json;
 
 /// An expression for the lesson's text and the selected moment, or null if that moment is out of view.
 const POSITION: &str = "((x) => x > 0 && x < page.view.width ? [document.getElementById('lesson-text').textContent, page.moment] : null)
@@ -83,4 +84,25 @@ fn exercise_keeps_its_question_while_the_reader_changes_the_run() {
         playground.click("#lesson-next");
         assert!(playground.read_field("lesson-text").contains("the network splits"));
     }
+}
+
+#[test]
+#[ignore = "needs `make playground`"]
+fn lesson_names_its_remaining_actions_and_crashes_no_second_leader() {
+    let playground = Playground::open_on(Screen::Laptop, &server::playground_dir());
+    playground.click("#lesson-next");
+    playground.click("#lesson-next");
+    playground.press_node(2);
+    playground.click("#menu [data-action=crash]");
+    let crashed_nodes =
+        "page.run.whats.flatMap((what, place) => what === 'crashed' ? [page.run.c.node[place] + 1] : [])";
+    assert_eq!(playground.eval_in_viewer(crashed_nodes), json!([2]));
+    let status = playground.read_field("status");
+    assert!(status.contains("Still scheduled: crash n2 at 0.305s."), "{status}");
+
+    playground.click("#lessons button:nth-of-type(3)");
+    playground.press_node(4);
+    playground.click("#menu [data-action=crash]");
+    let status = playground.read_field("status");
+    assert!(status.contains("Still scheduled: crash n5 at 0.001s, and "), "{status}");
 }
