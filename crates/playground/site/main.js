@@ -1,32 +1,24 @@
 // Starts the playground, and connects each new run's page to the lessons, the legend and the menu.
 
-import { expandControls, runForm } from "./controls.js";
 import { byId } from "./dom.js";
-import { acceptDrops, loadDraft } from "./files.js";
-import { fillCatalog, fillForm } from "./form.js";
-import { openLesson, updateGuide } from "./guide.js";
+import { acceptDrops } from "./files.js";
+import { catalog, fillCatalog } from "./form.js";
+import { updateGuide } from "./guide.js";
+import { openEntry, remember } from "./history.js";
 import { openMenu } from "./menu.js";
 import { Overlay } from "./overlay.js";
 import { goBack, viewer } from "./session.js";
-import { openFile, openLink } from "./sharing.js";
+import { openFile } from "./sharing.js";
 import { attempt, simulator } from "./tasks.js";
 
-/** Opens the first lesson, unless the visitor has typed a scenario before reloading the page. @returns {Promise<void>} */
-async function openDefault() {
-  const draft = loadDraft();
-  expandControls(draft !== null);
-  if (draft === null) return openLesson({ lesson: 0, step: 0 });
-  fillForm({ text: draft, seed: "", bug: "", edits: [] });
-  await runForm();
-}
-
-/** @returns {Promise<void>} */
-async function start() {
-  fillCatalog(await simulator.ask("catalog", {}));
-  if (location.hash.length < 2) return openDefault();
-  await openLink().catch(async (error) => {
-    await openDefault().catch(() => undefined);
-    throw error;
+/** @returns {void} */
+function onNavigation() {
+  // An action in progress can overwrite these before this one has its turn.
+  const { state } = history;
+  const address = new URL(location.href);
+  attempt(async () => {
+    if (!catalog.scenarios.length) fillCatalog(await simulator.ask("catalog", {}));
+    await openEntry(state, address);
   });
 }
 
@@ -50,5 +42,7 @@ addEventListener("keydown", (event) => {
 });
 byId("undo", HTMLElement).addEventListener("click", () => attempt(goBack));
 acceptDrops(document, onDrop);
-addEventListener("hashchange", () => attempt(openLink));
-attempt(start);
+addEventListener("idle", remember);
+addEventListener("beforeunload", remember);
+addEventListener("popstate", onNavigation);
+onNavigation();

@@ -30,7 +30,7 @@ async function draw({ setup, run, camera }) {
   lockFields(setup, run);
   announce(run);
   // The address would now lead to another run.
-  history.replaceState(null, "", location.pathname);
+  history.replaceState(history.state, "", location.pathname);
   return page;
 }
 

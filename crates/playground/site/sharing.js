@@ -3,7 +3,7 @@
 import { expandControls } from "./controls.js";
 import { byId } from "./dom.js";
 import { readScenario, save } from "./files.js";
-import { decode, encode } from "./link.js";
+import { encode } from "./link.js";
 import { current, show, viewer } from "./session.js";
 import { attempt, status } from "./tasks.js";
 
@@ -15,15 +15,6 @@ export async function openFile(file) {
     throw new Error(error.message.replaceAll("--> scenario.json:", () => `--> ${file.name}:`));
   });
   expandControls(true);
-}
-
-/** A link opens with all controls and the explanation of its run, as its author saw it. @returns {Promise<void>} */
-export async function openLink() {
-  const { setup, moment } = await decode(location.hash);
-  const address = location.href;
-  expandControls(true);
-  (await show(setup, { fillsForm: true })).page.select(moment);
-  history.replaceState(null, "", address);
 }
 
 /** @returns {Promise<void>} */

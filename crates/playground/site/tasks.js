@@ -15,7 +15,7 @@ const queue = [];
 let shownName = "";
 
 /**
- * Runs an action after the earlier ones.
+ * Runs an action after the earlier ones. The window gets the event `idle` when none is left.
  * @param {() => Promise<void>} action @param {boolean} [isSearch] whether the next action ends this one
  * @returns {Promise<void>}
  */
@@ -25,6 +25,7 @@ export async function attempt(action, isSearch = false) {
   if (queue.findLastIndex((task) => task.action === action) > 0 || queue.push({ action, isSearch }) > 1) return;
   document.documentElement.dataset.ready = "";
   for (; queue.length; queue.shift()) await perform(queue[0].action);
+  dispatchEvent(new Event("idle"));
   document.documentElement.dataset.ready = "yes";
 }
 

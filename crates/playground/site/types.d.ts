@@ -50,6 +50,9 @@ interface Tasks {
 /** A run that was shown. `form` is what the controls held; after a search it differs from the setup, which is the capsule. */
 interface Shown { setup: Setup; form: Setup; run: Run; moment: number; camera?: Camera; lesson?: LessonPosition }
 
+/** The state of an entry in the browser's history. `fields` is what the controls held last, which may never have run. */
+interface Remembered extends Omit<Shown, "run"> { fields: Setup; isExpanded: boolean }
+
 /** The settings of the diagram, and the part of its axis that is in view. */
 interface Camera { mode: string; only: boolean; folding: boolean; from: number; to: number }
 

@@ -92,6 +92,20 @@ impl Browser {
         start.elapsed()
     }
 
+    /// Follows `url` from the current page, as if it were pasted into the address bar.
+    pub(crate) fn paste_url(&self, url: &str) {
+        self.navigate(&json!({ "url": url }));
+        self.wait_for_paint();
+        self.wait_until_ready();
+    }
+
+    /// Presses the browser's `back`, `forward` or `refresh` button.
+    pub(crate) fn press_browser_button(&self, name: &str) {
+        self.send_request("POST", &self.session_path(name), &json!({}));
+        self.wait_for_paint();
+        self.wait_until_ready();
+    }
+
     /// Waits until the page sets its `data-ready` flag, after loading or after handling a user action.
     pub(crate) fn wait_until_ready(&self) {
         let start = Instant::now();

@@ -2,6 +2,7 @@
 //! `make test-playground` builds the playground and runs these tests.
 
 mod first_screen;
+mod history;
 mod lessons;
 mod links;
 mod menu;
