@@ -114,5 +114,9 @@ pub(crate) const CONTRACT_VIOLATION_PREFIX: &str = "broke the simulator contract
 #[cold]
 #[inline(never)]
 pub(crate) fn raise_contract_violation(description: std::fmt::Arguments<'_>) -> ! {
+    // Without unwinding, as in the playground, only the panic hook can pass the message on.
+    if cfg!(panic = "abort") {
+        panic!("a node {CONTRACT_VIOLATION_PREFIX}{description}");
+    }
     std::panic::resume_unwind(Box::new(format!("{CONTRACT_VIOLATION_PREFIX}{description}")))
 }
