@@ -6,6 +6,7 @@ import { bug, builtIn, catalog, chooseScenario, noteScenario, readForm, scenario
 import { PLAYGROUND_SCENARIOS } from "./scenarios.js";
 import { MAX_SEEDS, search } from "./search.js";
 import { show, viewer } from "./session.js";
+import { Panic } from "./simulator.js";
 import { attempt, progress, simulator, status } from "./tasks.js";
 
 const FIRST_BUG = "forgets-vote";
@@ -46,21 +47,31 @@ async function findFailure() {
   }
   const form = readForm();
   const where = `${builtIn() ?? "your scenario"}${form.bug ? ` with the bug ${form.bug}` : ""}`;
-  const failure = await search(simulator, form, (seeds, failed, limit) => {
-    Object.assign(progress, { hidden: false, max: limit, value: seeds });
-    status.textContent = `Fuzzing ${where}: ${seeds} seeds, ${failed} failed`;
+  const failingSeed = await search(simulator, form, (value) => {
+    Object.assign(progress, { hidden: false, max: MAX_SEEDS, value });
+    // A screen reader announces every change of the status.
+    if (value === 1) status.textContent = `Fuzzing ${where}…`;
   });
-  if (!failure) {
+  if (!failingSeed) {
     status.textContent = `Seeds 1 to ${MAX_SEEDS} of ${where} passed. The previous run is still shown.`;
     return;
   }
-  const setup = { ...form, seed: seed.value = String(failure.seed) };
+  const setup = { ...form, seed: seed.value = String(failingSeed) };
   progress.removeAttribute("value");
-  status.textContent = `Seed ${failure.seed} fails. Shrinking it…`;
-  const shrunk = await simulator.ask("shrink", { setup });
-  await show(shrunk ? { text: shrunk.text, seed: "", bug: "", edits: [] } : setup, { form: setup });
+  // The failure is shown at once, so that it stays if shrinking is stopped or panics.
+  await show(setup);
+  status.textContent = `Seed ${failingSeed} fails. Shrinking it…`;
+  const outcome = await showShrunk(setup).catch((error) => `; shrinking did not finish${error instanceof Panic ? ", because a shorter run panics" : ""}`);
   const about = catalog.bugs.find(({ name }) => name === form.bug)?.about ?? "";
-  status.textContent = `Seed ${failure.seed} of ${where} fails${shrunk && shrunk.to <= shrunk.from ? `; shrunk from ${shrunk.from} steps to ${shrunk.to}` : ""}. ${about}`;
+  status.textContent = `Seed ${failingSeed} of ${where} fails${outcome}. ${about}`;
+}
+
+/** @param {Setup} setup @returns {Promise<string>} a clause for the status line */
+async function showShrunk(setup) {
+  const shrunk = await simulator.ask("shrink", { setup });
+  if (!shrunk) return "";
+  await show({ text: shrunk.text, seed: "", bug: "", edits: [] }, { form: setup });
+  return shrunk.to <= shrunk.from ? `; shrunk from ${shrunk.from} steps to ${shrunk.to}` : "";
 }
 
 /** @returns {Promise<void>} */

@@ -18,6 +18,7 @@ export function fillCatalog({ scenarios, bugs }) {
   scenario.append(...catalog.scenarios.map(({ name }) => new Option(name)), new Option(OWN), Object.assign(new Option(OPENED), { hidden: true }));
   bug.append(...bugs.map(({ name }) => name).sort().map((name) => new Option(name)));
   byId("controls", HTMLFieldSetElement).disabled = false;
+  byId("lessons", HTMLElement).inert = false;
 }
 
 /** @returns {Setup} */

@@ -1,27 +1,27 @@
-// Fuzzes a setup a few seeds at a time, and picks the failure to show.
+// Runs one seed after another until one fails.
+
+import { Panic } from "./simulator.js";
 
 export const MAX_SEEDS = 5000;
-const SEEDS_PER_REQUEST = 10;
-/** A lost entry or a second leader says more than a broken invariant, so the search continues for one. */
-const SEEDS_AFTER_FIRST_FAILURE = 300;
+/** A run that panics cannot be drawn, so the search tries this many more seeds for a failure that can. */
+const SEEDS_AFTER_PANIC = 20;
 
 /**
- * Returns the first safety violation, or else the first failure of any kind.
- * @param {import("./simulator.js").Simulator} simulator @param {Setup} setup
- * @param {(seeds: number, failed: number, limit: number) => void} onProgress
- * @returns {Promise<Failure | undefined>}
+ * Returns the first seed that fails without a panic, or else the first that panics.
+ * @param {import("./simulator.js").Simulator} simulator @param {Setup} setup @param {(seed: number) => void} onProgress
+ * @returns {Promise<number | undefined>}
  */
 export async function search(simulator, setup, onProgress) {
-  /** @type {Failure[]} */
-  const failures = [];
-  let limit = MAX_SEEDS;
-  for (let first = 1; first <= limit; first += SEEDS_PER_REQUEST) {
-    const batch = await simulator.ask("fuzz", { setup, first, count: SEEDS_PER_REQUEST });
-    const unsafe = batch.find((failure) => failure.is_unsafe);
-    if (unsafe) return unsafe;
-    failures.push(...batch);
-    if (failures.length) limit = Math.min(limit, failures[0].seed + SEEDS_AFTER_FIRST_FAILURE);
-    onProgress(first + SEEDS_PER_REQUEST - 1, failures.length, limit);
+  /** @type {number | undefined} */
+  let firstPanic;
+  for (let seed = 1; seed <= (firstPanic ? firstPanic + SEEDS_AFTER_PANIC : MAX_SEEDS); seed++) {
+    onProgress(seed);
+    try {
+      if (await simulator.ask("fuzz", { setup: { ...setup, seed: String(seed) } })) return seed;
+    } catch (error) {
+      if (!(error instanceof Panic)) throw error;
+      firstPanic ??= seed;
+    }
   }
-  return failures[0];
+  return firstPanic;
 }

@@ -20,7 +20,7 @@ let shownName = "";
  * @returns {Promise<void>}
  */
 export async function attempt(action, isSearch = false) {
-  if (queue[0]?.isSearch) simulator.stop("Stopped.");
+  if (queue[0]?.isSearch) simulator.stop();
   // An action reads the controls when it runs, so one that is already waiting covers this one.
   if (queue.findLastIndex((task) => task.action === action) > 0 || queue.push({ action, isSearch }) > 1) return;
   document.documentElement.dataset.ready = "";
@@ -60,4 +60,4 @@ function report(message) {
   trouble.hidden = !message;
 }
 
-stop.addEventListener("click", () => simulator.stop("Stopped."));
+stop.addEventListener("click", () => simulator.stop());

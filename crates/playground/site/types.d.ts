@@ -36,12 +36,14 @@ interface Run {
   warnings: string;
 }
 
-interface Failure { seed: number; is_unsafe: boolean }
+/** Why the worker cannot continue. `detail` is the name of the file that did not arrive, or else a message. */
+interface Breakdown { kind: "download" | "start" | "panic" | "trap"; detail: string }
 
 interface Tasks {
   catalog: { request: object; response: Catalog };
   run: { request: { setup: Setup }; response: Run };
-  fuzz: { request: { setup: Setup; first: number; count: number }; response: Failure[] };
+  /** Responds whether the run fails. */
+  fuzz: { request: { setup: Setup }; response: boolean };
   shrink: { request: { setup: Setup }; response: { text: string; from: number; to: number } | null };
 }
 

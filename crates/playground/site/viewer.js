@@ -1,12 +1,14 @@
 // Shows a run in a frame, as the same page that `whitewater report` writes, in full or reduced to its diagram.
 
+import { downloadError } from "./simulator.js";
+
 const MAX_UNDIMMED_RECORDS = 5000;
 /** A lesson shows fewer steps rather than squeeze them closer than this. */
 const MIN_STEP_PIXELS = 20;
 /** Pixels beside a lesson's steps, for the nodes' names and for the labels of the last step. */
 const MARGINS = { left: 60, right: 40 };
 
-const frameStyle = fetch("frame.css").then((response) => response.text());
+const frameStyle = fetch("frame.css").then((response) => response.ok ? response.text() : undefined).catch(() => undefined);
 
 export class Viewer {
   /** Called for each new page. @type {(page: RunPage, frame: Document) => void} */
@@ -25,6 +27,7 @@ export class Viewer {
   /** Replaces the page once the new one is drawn. @param {string} html @param {Camera} [camera] @returns {Promise<RunPage>} */
   async show(html, camera) {
     const style = await frameStyle;
+    if (style === undefined) throw downloadError("frame.css");
     const embedded = html.replace("<html", `<html class="embedded ${this.#container.className}"`).replace("</style>", () => `${style}</style>`);
     const frame = document.createElement("iframe");
     frame.title = "the run";

@@ -8,12 +8,16 @@
  * @property {() => void} whitewater_call
  */
 
-/** @returns {Promise<Exports>} */
+/** @returns {Promise<Exports | Breakdown>} */
 async function load() {
-  const response = await fetch("whitewater.wasm");
-  if (!response.ok) throw new Error(`whitewater.wasm: HTTP ${response.status}`);
-  const { instance } = await WebAssembly.instantiate(await response.arrayBuffer());
-  return /** @type {Exports} */ (/** @type {unknown} */ (instance.exports));
+  const bytes = await fetch("whitewater.wasm").then((response) => response.ok ? response.arrayBuffer() : undefined).catch(() => undefined);
+  if (!bytes) return { kind: "download", detail: "whitewater.wasm" };
+  try {
+    const { instance } = await WebAssembly.instantiate(bytes);
+    return /** @type {Exports} */ (/** @type {unknown} */ (instance.exports));
+  } catch (error) {
+    return { kind: "start", detail: String(error) };
+  }
 }
 
 /** A view must be made after each call, because growing the memory detaches earlier ones. @param {Exports} module @param {number} length @returns {Uint8Array} */
@@ -35,7 +39,9 @@ function call(module, request) {
     module.whitewater_call();
   } catch (trap) {
     // A panic leaves its message in the buffer. Running out of memory or stack leaves none.
-    return { crash: read(module) || String(trap) };
+    const detail = read(module);
+    if (!detail) throw trap;
+    return { kind: "panic", detail };
   }
   return JSON.parse(read(module));
 }
@@ -43,9 +49,10 @@ function call(module, request) {
 const loading = load();
 
 addEventListener("message", async ({ data }) => {
+  const module = await loading;
   try {
-    postMessage(call(await loading, data));
+    postMessage("kind" in module ? module : call(module, data));
   } catch (error) {
-    postMessage({ crash: String(error) });
+    postMessage({ kind: "trap", detail: String(error) });
   }
 });

@@ -1,5 +1,5 @@
-//! Runs seeds and shrinks a failing run. The web page requests a few seeds at a time, so that it
-//! can show progress and let the user cancel.
+//! Runs seeds and shrinks a failing run. The web page requests one seed at a time, so that it can show
+//! progress, let the user cancel, and tell which seed has panicked.
 
 use crate::setup::{RunSetup, new_built_in_runner};
 use serde_json::{Value, json};
@@ -14,27 +14,20 @@ use whitewater_sim::verdict::Outcome;
 /// on its worst failure, because WebAssembly is slower and single-threaded.
 const SHRINK_STEP_BUDGET: u64 = 1_000_000;
 
-/// Runs `seed_count` seeds starting at `first_seed`, and returns those that fail.
-pub(crate) fn fuzz(setup: &RunSetup, first_seed: u32, seed_count: u32) -> Result<Value, String> {
+/// Runs one seed of a search, and returns whether it fails.
+pub(crate) fn fuzz(setup: &RunSetup) -> Result<Value, String> {
     let loaded_setup = setup.load()?;
     if matches!(loaded_setup.scenario.seeds(), Seeds::Fixed(_)) {
         return Err("This scenario has one fixed run. Choose a scenario under campaign/ to fuzz.".to_owned());
     }
-    let (mut runner, mut failures) = (loaded_setup.batch().new_runner(), Vec::new());
-    for seed in first_seed..first_seed.saturating_add(seed_count) {
-        let verdict = loaded_setup.run_seed(runner.as_mut(), seed.into())?;
-        if verdict.outcome() != Outcome::Held {
-            failures.push(json!({ "seed": seed, "is_unsafe": verdict.violation.is_some() }));
-        }
-    }
-    Ok(failures.into())
+    Ok((loaded_setup.run()?.outcome() != Outcome::Held).into())
 }
 
 /// Shrinks a failing run, and returns it as a saved failure file. Returns null if the run violates
 /// no property: a run that only misses one of the scenario's expectations cannot be shrunk.
 pub(crate) fn shrink(setup: &RunSetup) -> Result<Value, String> {
     let loaded_setup = setup.load()?;
-    let verdict = loaded_setup.run_seed(loaded_setup.batch().new_runner().as_mut(), loaded_setup.seed)?;
+    let verdict = loaded_setup.run()?;
     let Some(property) = verdict.failures().next().map(|violation| violation.property) else {
         return Ok(Value::Null);
     };

@@ -22,7 +22,7 @@ thread_local!(static JSON_BUFFER: RefCell<Vec<u8>> = const { RefCell::new(Vec::n
 enum Request {
     Catalog,
     Run { setup: RunSetup },
-    Fuzz { setup: RunSetup, first: u32, count: u32 },
+    Fuzz { setup: RunSetup },
     Shrink { setup: RunSetup },
 }
 
@@ -59,7 +59,7 @@ fn respond(request: &[u8]) -> Result<Value, String> {
     match serde_json::from_slice(request).map_err(|error| format!("The request is not valid: {error}"))? {
         Request::Catalog => Ok(scenario_and_bug_catalog()),
         Request::Run { setup } => run::run(&setup),
-        Request::Fuzz { setup, first, count } => fuzz::fuzz(&setup, first, count),
+        Request::Fuzz { setup } => fuzz::fuzz(&setup),
         Request::Shrink { setup } => fuzz::shrink(&setup),
     }
 }

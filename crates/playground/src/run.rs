@@ -21,7 +21,7 @@ pub(crate) fn run(setup: &RunSetup) -> Result<Value, String> {
         ));
     }
     let original_setup = setup.load()?;
-    original_setup.run_seed(original_setup.batch().new_runner().as_mut(), original_setup.seed)?;
+    original_setup.run()?;
     let mut warnings = join_lines(original_setup.scenario.warnings());
     let (is_saved_failure, has_fixed_seed) = (
         original_setup.scenario.recorded_failure().is_some(),

@@ -82,13 +82,15 @@ impl LoadedSetup {
         }
     }
 
-    /// Runs one seed without recording a trace. Fails if the run reaches `MAX_EVENTS`.
-    pub(crate) fn run_seed(&self, runner: &mut dyn Runner, seed: u64) -> Result<Verdict, String> {
+    /// Runs the seed without recording a trace. Fails if the run reaches `MAX_EVENTS`.
+    pub(crate) fn run(&self) -> Result<Verdict, String> {
+        let seed = self.seed;
+        let mut runner = self.batch().new_runner();
         let settings = Settings { max_events: MAX_EVENTS, ..Settings::default() };
         // One seed among many decides no expectation over all seeds.
         let batch =
             Batch { seeds: SeedRange::new(0, u64::MAX).expect("the range is not empty"), ..self.batch() };
-        let run = run_seed_on(runner, &batch, seed, SeedRequest::new(settings, Keep::Verdict));
+        let run = run_seed_on(runner.as_mut(), &batch, seed, SeedRequest::new(settings, Keep::Verdict));
         let verdict = run.map_err(|error| error.to_string())?.into_verdict();
         if verdict.events >= MAX_EVENTS {
             return Err(format!(

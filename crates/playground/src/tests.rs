@@ -11,7 +11,7 @@ const FAULT_FREE_SCENARIO: &str =
 fn send_request(task: &str, scenario_text: &str, overrides: Value) -> Result<Value, String> {
     let mut setup = json!({ "text": scenario_text, "seed": "", "bug": "", "edits": [] });
     overrides.as_object().into_iter().flatten().for_each(|(key, value)| setup[key] = value.clone());
-    respond(json!({ "task": task, "setup": setup, "first": 324, "count": 3 }).to_string().as_bytes())
+    respond(json!({ "task": task, "setup": setup }).to_string().as_bytes())
 }
 
 fn edit_json(action: &str, record_index: usize, node: u8) -> Value {
@@ -76,11 +76,11 @@ fn message_edit_changes_that_message_and_nothing_before_it() {
 fn shrunk_failure_replays_with_the_same_violation() {
     let small_scenario =
         whitewater_built_in::ALL.iter().find(|scenario| scenario.name == "campaign/small").unwrap().text;
-    assert_eq!(send_request("fuzz", small_scenario, json!({})).unwrap(), json!([]));
-    assert_eq!(
-        send_request("fuzz", small_scenario, json!({ "bug": "forgets-vote" })).unwrap()[2],
-        json!({ "seed": 326, "is_unsafe": true })
-    );
+    for (bug, seed, fails) in
+        [("", "324", false), ("", "325", false), ("", "326", false), ("forgets-vote", "326", true)]
+    {
+        assert_eq!(send_request("fuzz", small_scenario, json!({ "bug": bug, "seed": seed })).unwrap(), fails);
+    }
     let shrink_response =
         send_request("shrink", small_scenario, json!({ "bug": "forgets-vote", "seed": "326" })).unwrap();
     assert!(shrink_response["to"].as_u64() < Some(30), "{shrink_response}");

@@ -1,6 +1,7 @@
 //! End-to-end tests of the playground, the web page that runs the simulator as WebAssembly.
 //! `make test-playground` builds the playground and runs these tests.
 
+mod bugs;
 mod first_screen;
 mod history;
 mod lessons;
@@ -130,12 +131,17 @@ impl Playground {
     }
 }
 
-/// Returns a copy of the site with a text replaced in one file.
-fn patched_site(file_name: &str, old_text: &str, new_text: &str) -> tempfile::TempDir {
+fn copy_of_site() -> tempfile::TempDir {
     let site_copy = tempfile::tempdir().unwrap();
     for file in std::fs::read_dir(server::playground_dir()).unwrap().map(Result::unwrap) {
         std::fs::copy(file.path(), site_copy.path().join(file.file_name())).unwrap();
     }
+    site_copy
+}
+
+/// Returns a copy of the site with a text replaced in one file.
+fn patched_site(file_name: &str, old_text: &str, new_text: &str) -> tempfile::TempDir {
+    let site_copy = copy_of_site();
     let path = site_copy.path().join(file_name);
     let source = std::fs::read_to_string(&path).unwrap();
     assert!(source.contains(old_text), "{file_name} has no {old_text}");
@@ -250,8 +256,31 @@ fn invalid_input_shows_an_error_and_keeps_the_scenario_text() {
     );
 }
 
-/// No known input makes the simulator panic, so the test patches a copy of the playground to cause
-/// a WebAssembly trap on seed 13.
+#[test]
+#[ignore = "needs `make playground`"]
+fn file_that_cannot_be_loaded_is_named_as_the_cause() {
+    let browser = Browser::open(1366, 768, false);
+    for (file_name, contents, expected) in [
+        ("whitewater.wasm", None, "whitewater.wasm could not be downloaded"),
+        ("whitewater.wasm", Some("<p>Blocked by a proxy"), "whitewater.wasm could not be started"),
+        ("worker.js", None, "worker.js could not be downloaded"),
+        ("frame.css", None, "frame.css could not be downloaded"),
+        ("menu.js", None, "scripts could not be downloaded"),
+    ] {
+        let site = copy_of_site();
+        let path = site.path().join(file_name);
+        match contents {
+            Some(contents) => std::fs::write(path, contents).unwrap(),
+            None => std::fs::remove_file(path).unwrap(),
+        }
+        browser.visit_url(&server::serve(site.path()));
+        let error = browser.eval_text("return document.getElementById('trouble').innerText");
+        assert!(error.contains(expected) && !error.contains("crashed"), "{error}");
+    }
+}
+
+/// No known input makes the simulator trap without a message, so the test patches a copy of the
+/// playground to do so on seed 13.
 #[test]
 #[ignore = "needs `make playground`"]
 fn wasm_trap_shows_an_error_and_the_next_run_works() {
