@@ -174,12 +174,19 @@ impl Server {
         let (buggy_node, correct_node) = (&mut shadow_nodes.buggy_node, &mut shadow_nodes.correct_node);
         buggy_node.set_clock(effects.clock());
         correct_node.set_clock(effects.clock());
+        let old_match_indexes = Vec::from_iter(match_indexes(buggy_node));
         let buggy_effects_hash = run_step(self, buggy_node, true);
         let correct_effects_hash = run_step(self, correct_node, false);
         let has_state_diverged =
             role_and_persistent_state(buggy_node) != role_and_persistent_state(correct_node);
+        // A matchIndex that is too high may have no effect until a later step. It counts in the step that sets it.
+        let overstates_match_index = match_indexes(buggy_node).any(|(peer, index)| {
+            !old_match_indexes.contains(&(peer, index))
+                && correct_node.progress(peer).is_some_and(|correct| index > correct.match_index)
+        });
         if buggy_effects_hash != correct_effects_hash
             || has_state_diverged
+            || overstates_match_index
             || buggy_node.commit_index() != correct_node.commit_index()
         {
             effects.mark_bug_triggered();
@@ -237,6 +244,12 @@ fn is_membership_committed(node: &Node<Command>, target: Membership) -> bool {
 /// their next steps to be comparable.
 fn role_and_persistent_state(node: &Node<Command>) -> (raft::Role, raft::HardState, Members, &Log<Command>) {
     (node.role(), node.hard_state(), node.state().members, node.log())
+}
+
+/// Each peer of a leader, with its matchIndex.
+fn match_indexes(node: &Node<Command>) -> impl Iterator<Item = (raft::NodeId, Index)> {
+    let peers = node.state().voters.iter();
+    peers.filter_map(|peer| Some((*peer, node.progress(*peer)?.match_index)))
 }
 
 /// The snapshot carried by the event's message, if any.
