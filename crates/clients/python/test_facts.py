@@ -29,6 +29,25 @@ class KeepsLowTerm(Raft):
             super().message(sender, kind, term, fields)
 
 
+class CountsStaleAcks(Raft):
+    """Commits once both followers have acked, so a leader needs no fsync. Ignores their terms, and shows no matchIndex."""
+
+    def started(self) -> None:
+        self.acks: dict[int, int] = {}
+        super().started()
+
+    def sync(self) -> None:
+        if self.role != "leader":
+            super().sync()
+
+    def append_entries_reply(
+        self, sender: int, term: int, granted: bool, acknowledged: int = 0, try_from: int = 0
+    ) -> None:
+        if self.role == "leader" and granted:
+            self.acks[sender] = acknowledged
+            self.commit(min(self.acks.get(peer, 0) for peer in self.peers))
+
+
 class DeposesLeaders(Raft):
     """n3 ignores every leader."""
 
@@ -253,6 +272,18 @@ CASES: dict[type[Raft], tuple[list[dict[str, object]], str, str]] = {
         [at(20, "isolate", 30, node="n3"), write(30), at(45, "timeout", node="n3")],
         "its log ends at entry 2 (term 1), n3's ends at entry 1 (term 1); it stays in term 1",
         "no leader",
+    ),
+    CountsStaleAcks: (
+        [
+            at(0, "hold", to="n1", kind="append_entries_reply", term=1),
+            at(0, "drop", to="n2", kind="append_entries", term=1),
+            at(0, "drop", to="n3", kind="append_entries", term=2),
+            at(20, "crash", 5, node="n1"),
+            at(30, "timeout", node="n1"),
+            {"at": "40ms", "do": "release"},
+        ],
+        "it counts either that copy or n3's stale ack breaks",
+        "acks (n2) breaks",
     ),
     DeposesLeaders: ([], "leaders in that way since the faults ended", "no leader"),
     LeadsWithoutElection: (

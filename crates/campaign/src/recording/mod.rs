@@ -79,9 +79,8 @@ pub struct Recording {
     snapshot_metadata_by_index: BTreeMap<(NodeId, Index), Vec<u8>>,
     /// For each node, every change to its timer deadlines, with the frame of the change.
     timer_changes: Vec<Vec<(FrameIndex, Timers)>>,
-    /// For each node that leads at the end of the run: the last matchIndex for each peer, and the
-    /// frame at which the leader set that value.
-    final_match_indexes: Vec<BTreeMap<NodeId, (FrameIndex, Index)>>,
+    /// For each node and each of its peers, every change of the matchIndex. It is 0 unless the node leads and exposes it.
+    match_index_changes: Vec<BTreeMap<NodeId, Vec<(FrameIndex, Index)>>>,
     /// The minimum election timeout.
     election_timeout_min: Nanos,
     /// The maximum election timeout.
@@ -366,10 +365,15 @@ impl Recording {
         self.snapshot_metadata_by_index.get(&(node, index)).map(Vec::as_slice)
     }
 
-    /// Returns the frame at which `leader` last changed its matchIndex for `peer`, and the new value.
-    /// Returns `None` if the leader exposes no matchIndex above 0 for the peer.
-    pub(crate) fn last_match_index(&self, leader: NodeId, peer: NodeId) -> Option<(FrameIndex, Index)> {
-        self.final_match_indexes[leader.slot()].get(&peer).copied().filter(|(_, index)| *index > 0)
+    /// Returns every change, up to `end_frame`, of `leader`'s matchIndex for `peer`.
+    pub(crate) fn match_index_changes(
+        &self,
+        leader: NodeId,
+        peer: NodeId,
+        end_frame: FrameIndex,
+    ) -> &[(FrameIndex, Index)] {
+        let changes = self.match_index_changes[leader.slot()].get(&peer).map_or(&[][..], Vec::as_slice);
+        &changes[..changes.partition_point(|(frame, _)| *frame <= end_frame)]
     }
 
     /// Returns `node`'s local clock reading during `step`, or `None` if the node did not begin the step

@@ -138,7 +138,7 @@ struct NodeRecorder {
     timer_changes: Vec<(FrameIndex, Timers)>,
     inbox_length_changes: Vec<(FrameIndex, usize)>,
     leader_clock_readings: Vec<(u32, Nanos)>,
-    match_indexes: BTreeMap<NodeId, (FrameIndex, Index)>,
+    match_index_changes: BTreeMap<NodeId, Vec<(FrameIndex, Index)>>,
     last_state: NodeState,
     last_seen_step: u32,
     /// Whether the node had finished its current step when it was last observed.
@@ -208,7 +208,8 @@ impl Recorder {
             node_recorders.iter_mut().map(|node| std::mem::take(&mut node.inbox_length_changes)).collect();
         let leader_clock_readings =
             node_recorders.iter_mut().map(|node| std::mem::take(&mut node.leader_clock_readings)).collect();
-        let match_indexes = node_recorders.iter().map(|node| node.match_indexes.clone()).collect();
+        let match_index_changes =
+            node_recorders.iter_mut().map(|node| std::mem::take(&mut node.match_index_changes)).collect();
         let (node_histories, timer_changes) =
             node_recorders.into_iter().map(|node| (node.history, node.timer_changes)).unzip();
         let trace = IndexedTrace::new(records);
@@ -223,7 +224,7 @@ impl Recorder {
             trace,
             timer_changes,
             snapshot_metadata_by_index: self.snapshot_metadata_by_index,
-            final_match_indexes: match_indexes,
+            match_index_changes,
             election_timeout_min: 0,
             election_timeout_max: 0,
             unsynced_writes_survive: false,
@@ -329,14 +330,13 @@ impl NodeRecorder {
     }
 
     fn record_match_indexes(&mut self, cluster: &dyn ClusterState, node: NodeId, frame: FrameIndex) {
-        if self.last_state.role != Role::Leader {
-            return self.match_indexes.clear();
-        }
+        let is_leader = self.last_state.role == Role::Leader;
         for peer in node_ids(cluster).filter(|peer| *peer != node) {
-            let index = cluster.progress(node, peer).map_or(0, |progress| progress.match_index);
-            let last_match_update = self.match_indexes.entry(peer).or_default();
-            if last_match_update.1 != index {
-                *last_match_update = (frame, index);
+            let progress = if is_leader { cluster.progress(node, peer) } else { None };
+            let index = progress.map_or(0, |progress| progress.match_index);
+            let changes = self.match_index_changes.entry(peer).or_default();
+            if changes.last().map_or(0, |(_, last_index)| *last_index) != index {
+                changes.push((frame, index));
             }
         }
     }

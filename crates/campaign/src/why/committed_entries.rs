@@ -7,7 +7,7 @@ use crate::recording::node_history::NodeState;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::facts::Fact::{After, WhenSent};
 use crate::why::facts::{Sentence, State, say};
-use crate::why::format::{format_entry, format_node_list, format_optional_entry};
+use crate::why::format::{format_entry, format_node_list, format_nodes, format_optional_entry};
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
 use whitewater_check::observe::{Kind, Role};
@@ -136,9 +136,23 @@ impl Explainer<'_> {
             self.describe_quorum_tally(QuorumKind::Commit, "acks", (node, frame), members, replica_mask);
         self.explain_quorum_config(QuorumKind::Commit, node, frame, members, replica_mask);
         let can_count_acks = self.are_acks_observable() || !self.may_have_received_ack(node, frame);
+        let lacks_own_copy =
+            self.is_fsync_required() && self.recording.stored_entry(node, index, frame) != Some(entry);
+        let durable_mask = if lacks_own_copy { replica_mask & !node.bit() } else { replica_mask };
+        let miscounted_peers = if can_count_acks {
+            self.blame_unacked_matches(node, index, frame, members, durable_mask)
+        } else {
+            0
+        };
         if !can_count_acks {
             let text = (LineTopic::Commit, format!("{node} commits {entry_text}"));
             self.add_line(Priority::COMMIT_WITH_UNKNOWN_ACKS, pos, "§5.3", text);
+        } else if miscounted_peers != 0 {
+            let text = format!(
+                "{node} commits {entry_text} by its matchIndex for {}, which no ack supports",
+                format_nodes(miscounted_peers)
+            );
+            self.add_line(Priority::VIOLATION_SYMPTOM, pos, "", (LineTopic::Commit, text));
         } else if !self.is_quorum(QuorumKind::Commit, members, replica_mask) {
             self.report_stale_ack(node, index, replica_mask, frame);
             self.report_ack_below_index(node, index, &acks, pos);
@@ -166,23 +180,34 @@ impl Explainer<'_> {
         }
         let leader_log = self.recording.history(node).memory.entries_at(frame);
         acks_through_index.iter().for_each(|ack| self.check_acked_entries(node, index, &leader_log, *ack));
-        if can_count_acks {
+        if can_count_acks && lacks_own_copy && miscounted_peers == 0 {
             self.check_leader_durability(node, index, entry, (pos, frame), replica_mask);
         }
         if self.disputed_entry.is_some_and(|disputed_entry| disputed_entry == (index, entry)) {
-            let ack_origin = |ack: &Ack| Some((ack.peer, self.sender_and_send_frame(ack.arrival_pos)?.1));
-            let replicas: Vec<_> =
-                acks_through_index.iter().filter_map(ack_origin).chain([(node, frame)]).collect();
-            replicas.iter().for_each(|(peer, sent_at)| {
-                self.queue_explanation(ExplainTask::EntryLoss(*peer, index, *sent_at))
-            });
-            if commits_old_term {
-                replicas.iter().for_each(|(peer, sent_at)| {
-                    self.queue_explanation(ExplainTask::EntryOrigin(*peer, index, *sent_at))
-                });
-            }
+            self.follow_replicas(node, index, frame, &acks_through_index, commits_old_term);
         }
         self.queue_explanation(ExplainTask::Election(node, term));
+    }
+
+    /// Queues how each counted replica lost the entry at `index`, and where it got one of an earlier term.
+    fn follow_replicas(
+        &mut self,
+        node: NodeId,
+        index: Index,
+        frame: FrameIndex,
+        acks: &[Ack],
+        commits_old_term: bool,
+    ) {
+        let ack_origin = |ack: &Ack| Some((ack.peer, self.sender_and_send_frame(ack.arrival_pos)?.1));
+        let replicas: Vec<_> = acks.iter().filter_map(ack_origin).chain([(node, frame)]).collect();
+        replicas.iter().for_each(|(peer, sent_at)| {
+            self.queue_explanation(ExplainTask::EntryLoss(*peer, index, *sent_at))
+        });
+        if commits_old_term {
+            replicas.iter().for_each(|(peer, sent_at)| {
+                self.queue_explanation(ExplainTask::EntryOrigin(*peer, index, *sent_at))
+            });
+        }
     }
 
     /// Calls the nodes that have acked an entry its replicas only if all of them had it, and still have it.
@@ -209,7 +234,7 @@ impl Explainer<'_> {
     /// Adds an explanation line for the leader's latest received ack that stops short of `index`, if
     /// the leader's own log already extended to `index` then. A buggy leader may have counted that
     /// follower as a replica of the entry.
-    fn report_ack_below_index(&mut self, node: NodeId, index: Index, acks: &[Ack], pos: usize) {
+    pub(super) fn report_ack_below_index(&mut self, node: NodeId, index: Index, acks: &[Ack], pos: usize) {
         let ack_below_index = self.records(0, pos + 1).rfind(|(_, record)| {
             let is_below_index = acks.iter().any(|ack| ack.peer == record.peer && ack.index < index);
             record.node == node
@@ -230,29 +255,28 @@ impl Explainer<'_> {
     }
 
     /// Adds an explanation line for the last stale ack that the leader may have counted: an ack from an
-    /// earlier term that covers `index` and comes from a follower outside `replica_mask`.
-    fn report_stale_ack(&mut self, node: NodeId, index: Index, replica_mask: u64, frame: FrameIndex) {
+    /// earlier term that covers `index` and comes from a follower outside `replica_mask`. Returns that follower.
+    fn report_stale_ack(
+        &mut self,
+        node: NodeId,
+        index: Index,
+        replica_mask: u64,
+        frame: FrameIndex,
+    ) -> Option<NodeId> {
         let (recording, term) = (self.recording, self.recording.state(node, frame).term);
         let elected_pos =
             self.last_record_pos(node, RecordKind::Became(Role::Leader), 0, recording.trace_len(frame));
-        let Some((since_pos, (commit_pos, _))) = elected_pos.zip(recording.step_event(node, frame)) else {
-            return;
-        };
-        let stale_ack = self.records(since_pos, commit_pos).rfind(|(_, record)| {
+        let (commit_pos, _) = recording.step_event(node, frame)?;
+        let (pos, record) = self.records(elected_pos?, commit_pos + 1).rfind(|(_, record)| {
             let is_ack = record.what == RecordKind::Received(Kind::AppendEntriesReply)
                 && record.granted() == Some(true);
             let would_add_replica =
                 replica_mask & record.peer.bit() == 0 && self.fields.read(record).covers(index);
             record.node == node && is_ack && would_add_replica && Term::from(record.term) < term
-        });
-        if let Some((pos, record)) = stale_ack {
-            self.add_line(
-                Priority::STALE_ACK,
-                pos,
-                "",
-                format!("{node} receives {}'s stale {}", record.peer, self.fields.format_message(record)),
-            );
-        }
+        })?;
+        let text = format!("{node} receives {}'s stale {}", record.peer, self.fields.format_message(record));
+        self.add_line(Priority::STALE_ACK, pos, "", (LineTopic::StepStart, text));
+        Some(record.peer)
     }
 
     /// Returns each peer's highest ack that `node`, as leader of `term`, had received by `frame`.
@@ -501,8 +525,8 @@ impl Explainer<'_> {
         if has_synced { frame_after } else { frame_before }
     }
 
-    /// Blames a leader that needed its own copy of the entry to reach a commit quorum, while that copy
-    /// was not yet durable (thesis §10.2.1).
+    /// Blames a leader whose own copy of the entry is not yet durable, if it needed that copy to reach a commit quorum
+    /// (thesis §10.2.1).
     fn check_leader_durability(
         &mut self,
         node: NodeId,
@@ -514,26 +538,25 @@ impl Explainer<'_> {
         let members = self.config_for_commit(node, index, frame, replica_mask);
         let needs_own_copy = self.is_quorum(QuorumKind::Commit, members, replica_mask)
             && !self.is_quorum(QuorumKind::Commit, members, replica_mask & !node.bit());
-        if needs_own_copy
-            && self.is_fsync_required()
-            && self.recording.stored_entry(node, index, frame) != Some(entry)
-        {
-            let text = (
-                LineTopic::Commit,
-                format!(
-                    "{node} commits {} before its own copy is durable, {}",
-                    format_entry(index, entry),
-                    self.describe_quorum_tally(
-                        QuorumKind::Commit,
-                        "acks",
-                        (node, frame),
-                        members,
-                        replica_mask & !node.bit()
-                    )
-                ),
-            );
-            self.report_write_during_fsync(pos, index);
-            self.blame_record(pos, "thesis §10.2.1", text);
+        if !needs_own_copy {
+            return;
+        }
+        let ack_mask = replica_mask & !node.bit();
+        let text = format!(
+            "{node} commits {} before its own copy is durable, {}",
+            format_entry(index, entry),
+            self.describe_quorum_tally(QuorumKind::Commit, "acks", (node, frame), members, ack_mask)
+        );
+        self.report_write_during_fsync(pos, index);
+        // Only a matchIndex would show whether the leader has counted its own copy or a stale ack.
+        let hides_match_indexes = self
+            .peers(node, frame)
+            .all(|peer| self.recording.match_index_changes(node, peer, frame).is_empty());
+        if hides_match_indexes && let Some(peer) = self.report_stale_ack(node, index, replica_mask, frame) {
+            let text = format!("{text}; it counts either that copy or {peer}'s stale ack");
+            self.blame_record(pos, "§5.3", (LineTopic::Commit, text));
+        } else {
+            self.blame_record(pos, "thesis §10.2.1", (LineTopic::Commit, text));
         }
     }
 

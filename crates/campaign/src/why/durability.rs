@@ -128,6 +128,16 @@ impl Explainer<'_> {
         if !can_count_acks || self.is_quorum(QuorumKind::Commit, members, replica_mask) {
             return;
         }
+        if self.blame_unacked_matches(
+            node,
+            index,
+            recording.frame_before(step_start_pos),
+            members,
+            replica_mask,
+        ) != 0
+        {
+            return;
+        }
         // The explanation may already mention this premature reply, apply or commit announcement
         // without blaming the leader. Remove that line, because the one added below has the same text
         // and also names the broken Raft rule.

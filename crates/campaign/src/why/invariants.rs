@@ -141,7 +141,11 @@ impl Explainer<'_> {
     }
 
     /// Describes a commitIndex, matchIndex or nextIndex that is too low.
-    fn describe_index_violation(&mut self, evidence: &[Evidence], at: At) -> Option<(LineTopic, String)> {
+    pub(super) fn describe_index_violation(
+        &mut self,
+        evidence: &[Evidence],
+        at: At,
+    ) -> Option<(LineTopic, String)> {
         use Statement::{CommitIndex, MatchIndex, NextIndex};
         let (node, trigger_text) = (at.node, self.describe_trigger_at(at));
         let statement = self.unacknowledged_match(evidence, at).unwrap_or(evidence.last()?.says);

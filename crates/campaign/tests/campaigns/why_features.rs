@@ -43,6 +43,28 @@ fn late_heartbeat_is_not_blamed_on_other_traffic() {
     assert_eq!(explained, 12);
 }
 
+/// The violation comes in a later step, which acts correctly on the wrong state.
+#[test]
+fn wrong_state_is_blamed_on_the_step_that_set_it() {
+    let mut runner = (SYSTEMS[0].runner)();
+    for (campaign, bug, seed, expected) in [
+        ("late", "counts-old-acknowledgements", 4, "17709 n3 counts n5's reply from term 5 for entry 799"),
+        // An earlier leader has already counted such a reply, without harm.
+        ("late", "counts-old-acknowledgements", 337, "12557 n1 counts n2's reply from term 17 for entry 68"),
+        ("late", "counts-old-acknowledgements", 30, "2817 n1 counts n2's reply from term 7 for entry 217"),
+        ("small", "match-from-log-end", 16, "16 n2 has matchIndex 2 for n1 on n1's ack (term 1, index 1)"),
+    ] {
+        let mut plan = load_scenario(&format!("campaign/{campaign}")).plan(seed);
+        plan.system.bug = Some(bug.to_owned());
+        let options = BugFixOptions { after: HONEST_AFTER, at: HONEST_IN };
+        let check = check_blame(runner.as_mut(), &plan, options).expect("it runs").expect("it fails");
+        let lines = render_lines(&check.explanation);
+        let blamed = Vec::from_iter(lines.iter().filter(|line| line.contains(" breaks ")));
+        assert!(matches!(blamed[..], [line] if line.starts_with(expected)), "{bug}, seed {seed}: {lines:#?}");
+        assert_eq!(check.false_accusations, [], "{bug}, seed {seed}");
+    }
+}
+
 #[test]
 fn explanations_agree_with_trace_when_raft_features_are_combined() {
     let campaign = load_scenario("campaign/combined");

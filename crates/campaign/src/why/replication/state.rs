@@ -4,17 +4,29 @@ use crate::recording::FrameIndex;
 use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, is_sent};
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::priority::Priority;
+use crate::why::quorums::QuorumKind;
+use crate::why::window::is_at_edge;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
-use whitewater_check::types::{Index, NodeId};
+use whitewater_check::statement::{Evidence, Statement};
+use whitewater_check::types::{At, Index, NodeId, Term};
+use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::trace::{DiskState, RecordKind};
+
+/// A step, at trace position `pos`, that has raised a leader's matchIndex for `peer` without an ack of the leader's term.
+struct UnackedMatch {
+    peer: NodeId,
+    pos: usize,
+    evidence: Evidence,
+}
 
 impl Explainer<'_> {
     /// If `leader`'s final matchIndex for `peer` is an index that the peer never acknowledged and never
     /// held, blames the step that set the matchIndex and returns true.
     pub(in crate::why) fn check_unacked_match_index(&mut self, leader: NodeId, peer: NodeId) -> bool {
         let recording = self.recording;
-        let Some((frame, index)) = recording.last_match_index(leader, peer) else { return false };
+        let changes = recording.match_index_changes(leader, peer, FrameIndex::MAX);
+        let Some(&(frame, index @ 1..)) = changes.last() else { return false };
         let Some((pos, event)) = recording.step_event(leader, frame) else { return false };
         let peer_held_index =
             recording.history(peer).first_frame_where(0, |state| state.last_index >= index).is_some();
@@ -33,6 +45,75 @@ impl Explainer<'_> {
             .filter(|(_, record)| is_sent(record) && record.peer == peer);
         self.add_message_loss_lines(sends_to_peer.map(|(pos, _)| pos).collect());
         true
+    }
+
+    /// Looks for the cause of a commit of `index`, by `frame`, for which the `replicas` are too few. If a quorum of the
+    /// leader's matchIndexes allowed it, the commit itself follows figure 2, so this blames the steps that set those
+    /// without an ack. Returns the peers that they are for, or 0 if they do not explain the commit.
+    pub(in crate::why) fn blame_unacked_matches(
+        &mut self,
+        leader: NodeId,
+        index: Index,
+        frame: FrameIndex,
+        members: Membership,
+        replicas: u64,
+    ) -> u64 {
+        let other_voters = nodes_in_mask((members.voters | members.outgoing) & !replicas);
+        let matches = Vec::from_iter(
+            other_voters.filter_map(|peer| self.find_unacked_match(leader, peer, index, frame)),
+        );
+        let peers = matches.iter().fold(0, |peers, unacked| peers | unacked.peer.bit());
+        if self.is_quorum(QuorumKind::Commit, members, replicas)
+            || !self.is_quorum(QuorumKind::Commit, members, replicas | peers)
+        {
+            return 0;
+        }
+        for UnackedMatch { peer, pos, evidence } in matches {
+            if let Some((_, text)) = self.describe_index_violation(&[evidence], evidence.at) {
+                self.blame_record(pos, "figure 2", (LineTopic::Log, text));
+            }
+            if let Statement::UnacknowledgedMatch { term, .. } = evidence.says {
+                let mut acks = self.highest_acks_before(leader, term, pos + 1);
+                acks.retain(|ack| ack.peer == peer);
+                self.report_ack_below_index(leader, index, &acks, pos);
+            }
+        }
+        peers
+    }
+
+    /// For a `peer` that has not acked `index`, finds the step since which its matchIndex has covered it, up to `frame`.
+    fn find_unacked_match(
+        &self,
+        leader: NodeId,
+        peer: NodeId,
+        index: Index,
+        frame: FrameIndex,
+    ) -> Option<UnackedMatch> {
+        let recording = self.recording;
+        let covering_since = |frame| {
+            let changes = recording.match_index_changes(leader, peer, frame).iter().rev();
+            changes.take_while(|(_, match_index)| *match_index >= index).last()
+        };
+        // A leader that commits its own removal forgets its matchIndexes in the same step.
+        let &(frame, index) = covering_since(frame).or_else(|| covering_since(frame.saturating_sub(1)))?;
+        let (pos, event) =
+            recording.step_event(leader, frame).filter(|(pos, _)| !is_at_edge(recording, *pos))?;
+        let term = recording.state(leader, frame).term;
+        let reply_term = Term::from(event.term);
+        let is_ack = event.peer == peer
+            && is_receipt_of(event, "AppendEntries reply")
+            && is_positive_reply(event)
+            && self.acked_index(pos) >= index;
+        let says = match recording.entry(leader, index, frame) {
+            // The peer has acked an index beyond the leader's log.
+            _ if is_ack && reply_term == term => return None,
+            Some(entry) if is_ack && reply_term < entry.term => {
+                Statement::CountedStaleReply { peer, reply_term, index, entry_term: entry.term }
+            }
+            Some(_) | None => Statement::UnacknowledgedMatch { peer, term, index },
+        };
+        let at = At { time: event.time, step: event.step, node: leader };
+        Some(UnackedMatch { peer, pos, evidence: Evidence { at, says } })
     }
 
     /// Returns the trace position at which `leader` last received an ack from `peer` that covers
