@@ -55,7 +55,13 @@ impl Explainer<'_> {
                 .find_map(|describe_blame| describe_blame(self, pos, evidence_item.says, other_evidence))
         });
         let Some((paper_section, topic, text)) = blame_description else { return false };
-        if self.check_mixed_snapshot_chunk(evidence) {
+        // A node that already has a wrong configuration rightly reports a change to it as complete.
+        let reports_old_config = evidence.iter().any(
+            |item| matches!(item.says, Statement::AcknowledgedMembers { members } if members == members_before),
+        );
+        if self.check_mixed_snapshot_chunk(evidence)
+            || reports_old_config && self.check_configuration(event.node, self.recording.frame_before(pos))
+        {
             self.add_line(Priority::VIOLATION_SYMPTOM, pos, paper_section, (topic, text));
         } else if self.lines_of_step(event.step).all(|ranked_line| !ranked_line.line.broken)
             && !(topic == LineTopic::Read && self.is_read_blamed_on_other_node(event.node))

@@ -53,6 +53,7 @@ fn wrong_state_is_blamed_on_the_step_that_set_it() {
         ("late", "counts-old-acknowledgements", 337, "12557 n1 counts n2's reply from term 17 for entry 68"),
         ("late", "counts-old-acknowledgements", 30, "2817 n1 counts n2's reply from term 7 for entry 217"),
         ("small", "match-from-log-end", 16, "16 n2 has matchIndex 2 for n1 on n1's ack (term 1, index 1)"),
+        ("membership", "keeps-truncated-members", 58, "3504 n2 uses "),
     ] {
         let mut plan = load_scenario(&format!("campaign/{campaign}")).plan(seed);
         plan.system.bug = Some(bug.to_owned());
