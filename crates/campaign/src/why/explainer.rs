@@ -11,6 +11,7 @@ use crate::why::priority::{Priority, line_weight};
 use crate::why::window::is_at_edge;
 use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeSet, VecDeque};
+use whitewater_check::ExactDuration;
 use whitewater_check::types::{At, Command, Entry, Index, NodeId, Term};
 use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::trace::{Record, RecordKind};
@@ -372,6 +373,15 @@ impl<'a> Explainer<'a> {
         self.recording
             .step_event(node, frame)
             .map_or_else(String::new, |(_, event)| self.fields.format_trigger(event))
+    }
+
+    /// Names the timeout that a rule is checked against. The system may have another one, so a line that cites it ends with
+    /// [`OTHER_TIMEOUT_REMEDY`](whitewater_check::finding::OTHER_TIMEOUT_REMEDY).
+    pub(super) fn describe_min_timeout(&self) -> String {
+        format!(
+            "the scenario's min election timeout ({})",
+            ExactDuration(self.recording.election_timeout_min())
+        )
     }
 
     /// Iterates over the trace records from position `from_pos` up to but excluding `to_pos`, with their

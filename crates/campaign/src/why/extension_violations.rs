@@ -5,7 +5,7 @@ use crate::recording::indexed_trace::is_receipt_of;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_node_list, format_quorum_shortfall};
 use crate::why::priority::Priority;
-use whitewater_check::finding::Finding;
+use whitewater_check::finding::{Finding, OTHER_TIMEOUT_REMEDY};
 use whitewater_check::statement::{Evidence, Statement};
 use whitewater_check::types::{Command, Index};
 use whitewater_sim::trace::{Record, RecordKind};
@@ -240,7 +240,8 @@ impl Explainer<'_> {
                 command,
                 "thesis §6.4.1",
                 format!(
-                    "without a valid lease, which needs recent replies from a quorum: it has {}",
+                    "without a valid lease, which needs replies from a quorum within {}: it has {}; {OTHER_TIMEOUT_REMEDY}",
+                    self.describe_min_timeout(),
                     describe_confirmations(node_mask, members)
                 ),
             ),

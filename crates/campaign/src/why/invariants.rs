@@ -7,7 +7,7 @@ use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_log_end, format_millis, format_nodes, format_quorum_shortfall};
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
-use whitewater_check::finding::Finding;
+use whitewater_check::finding::{Finding, OTHER_TIMEOUT_REMEDY};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
@@ -195,7 +195,8 @@ impl Explainer<'_> {
                 }
                 let vote_kind = if is_pre_vote { "pre-vote" } else { "vote" };
                 format!(
-                    "{node} grants {candidate} a {vote_kind}, although it is leader and has had a quorum within the min election timeout"
+                    "{node} grants {candidate} a {vote_kind}, although it is leader and has had a quorum within {}; {OTHER_TIMEOUT_REMEDY}",
+                    self.describe_min_timeout()
                 )
             }
             (_, Statement::Changed(state_change)) => {
@@ -232,8 +233,9 @@ impl Explainer<'_> {
                     if matches!(last_evidence.says, VotedSoon { .. }) { "vote" } else { "pre-vote" };
                 format!(
                     "{node} grants {candidate} a {vote_kind} {} after hearing from its leader, before \
-                 the min election timeout has passed on its clock",
-                    format_millis(elapsed)
+                     {} has passed on its clock; {OTHER_TIMEOUT_REMEDY}",
+                    format_millis(elapsed),
+                    self.describe_min_timeout()
                 )
             }
             _ => return None,

@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicBool;
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::blame_check::{BugFixOptions, check_blame, check_explanations};
 use whitewater_campaign::seeds::SeedRange;
+use whitewater_check::ExactDuration;
 use whitewater_systems::SYSTEMS;
 use whitewater_systems::whitewater::{HONEST_AFTER, HONEST_IN};
 
@@ -63,6 +64,25 @@ fn wrong_state_is_blamed_on_the_step_that_set_it() {
         let blamed = Vec::from_iter(lines.iter().filter(|line| line.contains(" breaks ")));
         assert!(matches!(blamed[..], [line] if line.starts_with(expected)), "{bug}, seed {seed}: {lines:#?}");
         assert_eq!(check.false_accusations, [], "{bug}, seed {seed}");
+    }
+}
+
+#[test]
+fn failure_that_cites_the_election_timeout_says_that_it_is_the_scenarios() {
+    let campaign = load_scenario("campaign/production");
+    for bug in ["pre-votes-against-its-leader", "votes-during-a-lease", "lease-ignores-drift"] {
+        let mut runs = (1..=20).map(|seed| (seed, explain_seed(&campaign, Some(bug), seed)));
+        let (seed, (verdict, explanation)) =
+            runs.find(|(_, (verdict, _))| verdict.violations().next().is_some()).expect("the bug is found");
+        let timeout = ExactDuration(campaign.plan(seed).timing.election_timeout_min);
+        let facts = verdict.violations().flat_map(|violation| &violation.facts).map(|fact| &fact.text);
+        let texts = facts.chain(explanation.lines.iter().map(|line| &line.text));
+        let citations = Vec::from_iter(texts.filter(|text| text.contains("min election timeout")));
+        assert!(!citations.is_empty(), "{bug}: {:#?}", render_lines(&explanation));
+        for text in citations {
+            assert!(text.contains(&format!("the scenario's min election timeout ({timeout})")), "{text}");
+            assert!(text.contains("set election_timeout"), "{text}");
+        }
     }
 }
 

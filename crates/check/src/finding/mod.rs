@@ -10,16 +10,21 @@ mod stall;
 pub mod statement;
 mod triage;
 
+use crate::ExactDuration;
 use crate::cause::Cause;
 use crate::departures::Departures;
 use crate::exercised::{ExercisedChecks, OptionalCheck};
 use crate::finding::statement::Evidence;
 use crate::finding::triage::SignatureTracker;
 use crate::property::{Property, PropertyClass};
-use crate::types::{At, Command};
+use crate::types::{At, Command, Nanos};
 
 pub use crate::finding::sentence::specific_heading;
 pub use crate::finding::stall::Stall;
+
+/// Ends each text that judges a node by the scenario's election timeout, which the node may not use.
+pub const OTHER_TIMEOUT_REMEDY: &str =
+    "if your timeout differs, use the scenario's, or set election_timeout to yours";
 
 /// One observation in a violation report: a sentence, and the step at which it became true.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,6 +44,8 @@ pub enum FactKind {
     StaleRead,
     /// The cluster has stalled, perhaps on this request.
     Stall(Stall, Option<Command>),
+    /// A node has acted within the scenario's min election timeout, whose name ends the sentence.
+    WithinTimeout,
     /// Anything else.
     Other,
 }
@@ -76,6 +83,14 @@ impl Finding {
             property: Property::Progress,
             at,
             facts: vec![Fact { at, text, kind: FactKind::Stall(stall, request) }],
+        }
+    }
+
+    /// Completes the observations that cite the scenario's min election timeout. The checkers know it only as it is
+    /// stretched by each node's clock.
+    pub fn state_min_timeout(&mut self, timeout: Nanos) {
+        for fact in self.facts.iter_mut().filter(|fact| fact.kind == FactKind::WithinTimeout) {
+            fact.text += &format!(" ({}); {OTHER_TIMEOUT_REMEDY}", ExactDuration(timeout));
         }
     }
 

@@ -289,14 +289,14 @@ impl fmt::Display for Evidence {
             PreVotedSoon { candidate, after } => {
                 write!(
                     f,
-                    "{node} granted {candidate} a pre-vote {} later, within the min election timeout",
+                    "{node} granted {candidate} a pre-vote {} later, within the scenario's min election timeout",
                     ExactDuration(after)
                 )
             }
             VotedSoon { candidate, after } => {
                 write!(
                     f,
-                    "{node} voted for {candidate} {} later, within the min election timeout",
+                    "{node} voted for {candidate} {} later, within the scenario's min election timeout",
                     ExactDuration(after)
                 )
             }

@@ -345,7 +345,13 @@ impl From<Evidence> for Fact {
             evidence.says,
             Statement::DoneBefore { .. } | Statement::ReadAsOf { .. } | Statement::ReadTooOld { .. }
         );
-        let kind = if is_stale_read { FactKind::StaleRead } else { FactKind::Other };
+        let kind = if is_stale_read {
+            FactKind::StaleRead
+        } else if matches!(evidence.says, Statement::PreVotedSoon { .. } | Statement::VotedSoon { .. }) {
+            FactKind::WithinTimeout
+        } else {
+            FactKind::Other
+        };
         Self { at: evidence.at, text: evidence.to_string(), kind }
     }
 }

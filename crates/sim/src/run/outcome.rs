@@ -81,6 +81,10 @@ pub(super) fn build_verdict<S: System>(
     expectations.extend(exceeded_limit);
     let environment = &world.environment;
     let findings = environment.checks.findings();
+    let mut invariant_violations = findings.invariant_violations().to_vec();
+    for violation in &mut invariant_violations {
+        violation.finding.state_min_timeout(world.plan.timing.election_timeout_min);
+    }
     let is_property_unchecked = |property: &Property| {
         let needs_observation = !matches!(property, Property::Progress | Property::Panicked);
         needs_observation && !environment.checks.was_checked(*property)
@@ -100,7 +104,7 @@ pub(super) fn build_verdict<S: System>(
         families: environment.action_reports.faults_by_kind,
         commits: environment.counters.commits,
         violation,
-        invariant_violations: findings.invariant_violations().to_vec(),
+        invariant_violations,
         expected: expectations,
         not_observed: Property::ALL.into_iter().filter(is_property_unchecked).collect(),
         markers: *environment.checks.markers(),

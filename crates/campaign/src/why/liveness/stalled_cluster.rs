@@ -12,7 +12,7 @@ use crate::why::liveness::duration::STALL_ELECTION_TIMEOUTS;
 use crate::why::liveness::late_replies::{lateness, timeout_clause};
 use crate::why::priority::Priority;
 use std::collections::{BTreeMap, BTreeSet};
-use whitewater_check::finding::Stall;
+use whitewater_check::finding::{OTHER_TIMEOUT_REMEDY, Stall};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{NodeId, Term};
 use whitewater_sim::admin_requests::AdminEvent;
@@ -222,7 +222,7 @@ impl Explainer<'_> {
             if let Some(timer_pos) = self.timer_after_deadline_pos(start_pos, pos) {
                 let text = format!(
                     "{leader} does not abort the transfer to {target} when its timer fires {} after the request; \
-                     the max election timeout is {}",
+                     the scenario's max election timeout is {}; {OTHER_TIMEOUT_REMEDY}",
                     format_millis(self.record_at(timer_pos).time - request.time),
                     format_millis(self.recording.election_timeout_max)
                 );

@@ -7,6 +7,7 @@ use crate::recording::indexed_trace::is_send_of;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{candidate_name, format_millis};
 use crate::why::priority::Priority;
+use whitewater_check::finding::OTHER_TIMEOUT_REMEDY;
 use whitewater_check::observe::Role;
 use whitewater_check::property::Property;
 use whitewater_check::types::{NodeId, Term};
@@ -78,13 +79,13 @@ impl Explainer<'_> {
                 line_text_with_reason(reason),
             );
         }
-        let timeout_text = format_millis(self.recording.election_timeout_min());
+        let timeout_text = self.describe_min_timeout();
         let timeout_clause =
             if is_lease_expired { "before" } else { "early enough to allow for clock drift within" };
         let reason = lease_age.map_or(format!("although no quorum has confirmed it in term {term}"), |lease_age| {
             format!(
-                "{} after sending the last message that a quorum answered; a lease must end {timeout_clause} the min \
-                 election timeout ({timeout_text})",
+                "{} after sending the last message that a quorum answered; a lease must end {timeout_clause} \
+                 {timeout_text}; {OTHER_TIMEOUT_REMEDY}",
                 format_millis(lease_age)
             )
         });

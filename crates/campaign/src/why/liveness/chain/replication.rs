@@ -9,6 +9,7 @@ use crate::why::format::{format_entry_range, format_millis, message_name};
 use crate::why::liveness::duration::STALL_ELECTION_TIMEOUTS;
 use crate::why::message_fields::Message;
 use std::ops::Range;
+use whitewater_check::finding::OTHER_TIMEOUT_REMEDY;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_sim::trace::{Record, RecordKind};
@@ -71,8 +72,8 @@ impl Chain<'_> {
             recording.trace().step_records(timer.step).any(|(_, record)| is_request(record))
         });
         let length = format_millis(self.run.time_between(step_end, end));
-        let limit = format_millis(recording.election_timeout_min());
-        let rule = format!("every member needs a heartbeat within {limit}");
+        let limit = self.run.describe_min_timeout();
+        let rule = format!("every member needs a heartbeat within {limit}; {OTHER_TIMEOUT_REMEDY}");
         if let Some((pos, _)) = round {
             let mut text =
                 say!("{leader} sends heartbeats to others, but no request to {peer} for {length}; {rule}");
