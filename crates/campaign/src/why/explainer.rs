@@ -68,6 +68,8 @@ pub(super) enum LineTopic {
     Crash,
     /// The effect of a step or fault on an expectation of the scenario.
     ExpectationOutcome,
+    /// What the user can do about the events in the earlier lines.
+    Advice,
     /// The final state of a node or the cluster, which results from the events in the earlier lines.
     FinalState,
 }

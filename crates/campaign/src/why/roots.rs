@@ -5,10 +5,9 @@ use crate::recording::FrameIndex;
 use crate::recording::indexed_trace::is_sent;
 use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_admin_request, format_entry_with_command};
-use crate::why::liveness::slow_progress::advise_longer_deadline;
 use crate::why::priority::Priority;
 use crate::why::window::has_start;
-use whitewater_check::finding::{Finding, Stall};
+use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_check::statement::{Effect, Evidence, Statement};
 use whitewater_check::types::{Command, Entry, Index, NodeId, Term};
@@ -95,18 +94,9 @@ impl Explainer<'_> {
             self.show_stacks();
             if verdict.outcome() != Outcome::Held && !self.has_blamed_step() {
                 self.show_departures();
-                if let Some(stall) = verdict.unexpected_stall()
-                    && matches!(stall.stall(), Some(Stall::Recovery | Stall::CatchUp | Stall::Capacity))
-                    && let Some((node, text)) = advise_longer_deadline(self.recording, stall.at)
-                {
-                    self.add_step_line(
-                        Priority::SLOW_NODE,
-                        node,
-                        self.recording.frames().len() - 1,
-                        "",
-                        text,
-                    );
-                }
+            }
+            if let Some(stall) = verdict.unexpected_stall() {
+                self.advise_longer_deadline(stall);
             }
         }
         if let Some(first_violation) =

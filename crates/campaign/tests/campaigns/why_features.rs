@@ -86,6 +86,16 @@ fn failure_that_cites_the_election_timeout_says_that_it_is_the_scenarios() {
     }
 }
 
+/// The scenario keeps dropping the vote requests of n3, so waiting for that node would not help.
+#[test]
+fn advice_to_wait_names_a_node_that_can_reach_its_voters() {
+    let (_, explanation) =
+        explain_seed(&load_scenario("campaign/liveness"), Some("candidate-waits-for-ever"), 9);
+    let lines = render_lines(&explanation);
+    let advice = Vec::from_iter(explanation.lines.iter().filter(|line| line.text.contains("settle_within")));
+    assert!(matches!(advice[..], [line] if !line.text.starts_with("n3 ")), "{lines:#?}");
+}
+
 #[test]
 fn explanations_agree_with_trace_when_raft_features_are_combined() {
     let campaign = load_scenario("campaign/combined");

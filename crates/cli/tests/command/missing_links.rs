@@ -93,3 +93,18 @@ fn ignored_reply_is_blamed_only_if_it_came_within_a_heartbeat_interval() {
         assert!(line.contains("may have timed out") && line.contains("take at least 6"), "{line}");
     }
 }
+
+#[test]
+fn node_that_could_win_but_starts_no_election_gets_the_advice_to_wait_longer() {
+    let timeout = "case WW_ELECTION_TIMER:";
+    for (new, is_blamed) in [
+        ("case WW_ELECTION_TIMER: ww_set_interval_timer(&ww, 60000000000); break;", false),
+        ("case WW_ELECTION_TIMER: ww_set_election_timer(&ww); break;", true),
+    ] {
+        let (blamed, others) = explain(timeout, new);
+        assert_eq!(!blamed.is_empty(), is_blamed, "{blamed:?} {others:?}");
+        let advice =
+            Vec::from_iter(blamed.iter().chain(&others).filter(|line| line.contains("settle_within")));
+        assert!(matches!(advice[..], [line] if line.contains("to win an election")), "{blamed:?} {others:?}");
+    }
+}

@@ -27,6 +27,29 @@ impl Explainer<'_> {
             && self.backlogged_since(node, last_frame).is_none()
     }
 
+    /// Returns true if no partition blocks the messages between two nodes, in either direction, at the end of the run.
+    pub(super) fn are_connected_at_end(&self, node: NodeId, other: NodeId) -> bool {
+        let is_cut = |from: NodeId, to| {
+            self.recording.final_faults(to).is_some_and(|faults| faults.unheard & from.bit() != 0)
+        };
+        !is_cut(node, other) && !is_cut(other, node)
+    }
+
+    /// A bitmask of the voters that could vote for `node` at the end of the run: they are running and connected to it, and their
+    /// logs are not more up to date.
+    pub(super) fn possible_voters_at_end(&self, node: NodeId) -> u64 {
+        let end = self.recording.frames().len() - 1;
+        let members = self.recording.state(node, end).members;
+        let log_end = |node| self.last_log_ids_around_step(node, end)[1];
+        let voters = self.node_ids().filter(|voter| {
+            self.recording.state(*voter, end).up
+                && is_voter_in(members, *voter)
+                && self.are_connected_at_end(node, *voter)
+                && log_end(*voter) <= log_end(node)
+        });
+        voters.fold(0, |node_mask, voter| node_mask | voter.bit())
+    }
+
     /// Shows the last committed configuration, and each node that acts on another one after trace position `since_pos`.
     pub(super) fn report_members(&mut self, since_pos: usize, last_frame: FrameIndex) {
         let Some((index, committed)) = self.show_committed_config(last_frame) else { return };

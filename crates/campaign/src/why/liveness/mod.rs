@@ -34,7 +34,7 @@ mod recovery_phase;
 mod rejections;
 mod removed_node;
 mod slow_nodes;
-pub(super) mod slow_progress;
+mod slow_progress;
 mod stalled_cluster;
 mod stuck_requests;
 mod traffic;

@@ -1,17 +1,100 @@
 //! Decides whether a longer deadline could help a stalled cluster.
 
+use crate::recording::indexed_trace::{is_positive_reply, is_reply_kind, is_send_of};
 use crate::recording::{FrameIndex, Recording};
+use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::format_millis;
 use crate::why::liveness::duration::MIN_FAILED_ATTEMPTS;
 use crate::why::message_fields::{Message, ReportedFields};
+use crate::why::priority::Priority;
+use crate::why::quorums::QuorumKind;
+use whitewater_check::finding::{Finding, Stall};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{At, NodeId};
 use whitewater_scenario::text::nodes_in_mask;
-use whitewater_sim::trace::RecordKind;
+use whitewater_sim::trace::{Record, RecordKind};
+
+const REMEDY: &str = "raise settle_within in whitewater.toml, or with --set";
+
+impl Explainer<'_> {
+    /// Adds a line that names `settle_within`, if the cluster may only need more time.
+    pub(in crate::why) fn advise_longer_deadline(&mut self, stall: &Finding) {
+        // A blamed step, such as a timeout that starts no election, may be part of a design that waits.
+        let mut advice =
+            self.node_ids().find_map(|node| Some((node, self.advise_on_idle_node(node, stall.at)?)));
+        if advice.is_none()
+            && !self.has_blamed_step()
+            && matches!(stall.stall(), Some(Stall::Recovery | Stall::CatchUp | Stall::Capacity))
+        {
+            advice = advise_on_slow_progress(self.recording, stall.at);
+        }
+        if let Some((node, text)) = advice {
+            let end = self.recording.frames().len() - 1;
+            self.add_step_line(Priority::SLOW_NODE, node, end, "", (LineTopic::Advice, text));
+        }
+    }
+
+    /// Returns true if `node` is a healthy voter, and nothing is known that keeps a quorum from electing it.
+    fn could_win_at_end(&self, node: NodeId) -> bool {
+        let mut voters = self.possible_voters_at_end(node);
+        // A standing filter shows only in the messages that it drops.
+        for (_, record) in self.records(self.recovery_phase_start().unwrap_or(0), usize::MAX) {
+            let RecordKind::Dropped(kind) = record.what else { continue };
+            let [candidate, voter] =
+                if is_reply_kind(kind) { [record.peer, record.node] } else { [record.node, record.peer] };
+            if candidate == node && kind.standard_name().contains("Vote") {
+                voters &= !voter.bit();
+            }
+        }
+        let members = self.recording.state(node, self.recording.frames().len() - 1).members;
+        self.is_healthy_at_end(node)
+            && self.is_voter_at_end(node)
+            && self.is_quorum(QuorumKind::Election, members, voters)
+    }
+
+    /// Advises a longer deadline if `node` could win an election, and has had no leader and no part in an election
+    /// for a max election timeout of the wait that began at `since`.
+    fn advise_on_idle_node(&self, node: NodeId, since: At) -> Option<String> {
+        let recording = self.recording;
+        let end = recording.frames().len() - 1;
+        let now = recording.frames()[end].time;
+        let timeout_start =
+            now.checked_sub(recording.election_timeout_max).filter(|time| *time > since.time)?;
+        let start = recording.frames().partition_point(|frame| frame.time < timeout_start);
+        let has_leader =
+            self.node_ids().filter(|other| self.are_connected_at_end(node, *other)).any(|other| {
+                recording
+                    .history(other)
+                    .first_frame_where(start, |state| state.up && state.role == Role::Leader)
+                    .is_some()
+            });
+        let last_time = |is_wanted: fn(&Record) -> bool| {
+            let record =
+                self.records(0, usize::MAX).rfind(|(_, record)| record.node == node && is_wanted(record));
+            record.map_or(0, |(_, record)| record.time).max(since.time)
+        };
+        let last_election = last_time(|record| {
+            record.what == RecordKind::Became(Role::Candidate)
+                || is_send_of(record, "RequestVote")
+                || is_send_of(record, "PreVote")
+        });
+        // Both of these restart the election timer (figure 2).
+        let last_reset = last_time(|record| {
+            record.what == RecordKind::Started
+                || is_send_of(record, "RequestVote reply") && is_positive_reply(record)
+        });
+        (!has_leader && last_election.max(last_reset) < timeout_start && self.could_win_at_end(node)).then(|| {
+            format!(
+                "{node} is up to date enough to win an election, but has started none for {}; if it waits by design, {REMEDY}",
+                format_millis(now - last_election)
+            )
+        })
+    }
+}
 
 /// Advises a longer deadline if every node that is behind still advanced in the last quarter of the wait that began at
 /// `since`, or if that wait was too short to tell. Returns the node that the advice is about.
-pub(in crate::why) fn advise_longer_deadline(recording: &Recording, since: At) -> Option<(NodeId, String)> {
+fn advise_on_slow_progress(recording: &Recording, since: At) -> Option<(NodeId, String)> {
     let now = recording.frames().last()?.time;
     let waited = now.saturating_sub(since.time);
     let span = (waited / 4).max(recording.election_timeout_max);
@@ -25,10 +108,7 @@ pub(in crate::why) fn advise_longer_deadline(recording: &Recording, since: At) -
         }
         None => return None,
     };
-    Some((
-        node,
-        format!("{reason}; if slow by design, raise settle_within in whitewater.toml, or with --set"),
-    ))
+    Some((node, format!("{reason}; if slow by design, {REMEDY}")))
 }
 
 /// The advance of one node that is behind, if one node has led since `start` and all that are behind it have advanced.

@@ -89,19 +89,8 @@ impl Chain<'_> {
         if !is_voter_in(members, node) || last_applied < commit_index {
             return None;
         }
-        let live_voters = self
-            .run
-            .node_ids()
-            .filter(|voter| recording.state(*voter, self.end).up && is_voter_in(members, *voter));
-        // Over TCP, nothing is sent to a node to which no connection can be made.
-        let is_cut = |from: NodeId, to| {
-            recording.final_faults(to).is_some_and(|faults| faults.unheard & from.bit() != 0)
-        };
-        let live_voters = live_voters.filter(|voter| !is_cut(node, *voter) && !is_cut(*voter, node));
-        // A node need not ask for votes that its log rules out.
-        let log_end = |node| self.run.last_log_ids_around_step(node, self.end)[1];
-        let live_voters = live_voters.filter(|voter| log_end(*voter) <= log_end(node));
-        let live_voter_mask = live_voters.fold(0, |node_mask, voter| node_mask | voter.bit());
+        // Over TCP, nothing is sent without a connection. Nor need a node ask for votes that its log rules out.
+        let live_voter_mask = self.run.possible_voters_at_end(node);
         let send_positions_of = |rpc_name| {
             node_records()
                 .filter(|(_, record)| is_send_of(record, rpc_name))
@@ -128,11 +117,8 @@ impl Chain<'_> {
                 && !self.run.is_quorum(QuorumKind::Election, members, contacted_voter_mask & live_voter_mask)
                 && self.run.is_leaderless(recording.frame_before(first_pos))
             {
-                // With priorities, a node lets some timeouts pass, and may have campaigned after the deadline.
-                let remedy =
-                    if rpc_names.len() > 1 { "; if it waits by design, raise settle_within" } else { "" };
                 let text = format!(
-                    "{node} sends no {} to {}{}, or later, so it cannot reach a quorum of {}{remedy}",
+                    "{node} sends no {} to {}{}, or later, so it cannot reach a quorum of {}",
                     rpc_names.join(" or "),
                     format_nodes(live_voter_mask & !contacted_voter_mask),
                     self.run
