@@ -81,6 +81,6 @@ pub use crate::record::node_log::StagedValue;
 pub use crate::record::periods::{FaultEffect, FaultPeriod, FaultedLinks, FaultedMessages, Periods};
 pub use crate::record::uncaught_errors::UncaughtErrors;
 pub use crate::recovery::allowances::DESIGN_REASONS;
-pub use crate::recovery::stall_text::{capacity_heading, names_probe};
+pub use crate::recovery::stall_text::{capacity_heading, names_probe, stall_symptom};
 pub use crate::run::window::TraceWindow;
 pub use crate::sightings::{SeenMessage, Sighting};

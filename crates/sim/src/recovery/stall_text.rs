@@ -6,6 +6,38 @@ pub(super) const FAILED_FILTER_CONTROL: &str = "no standing message filter or `d
 
 pub(super) const FAILED_TIMING_CONTROL: &str = "bad timing does not excuse that";
 
+/// The ways in which a cluster fails to recover, with the words by which any release has described each. The first match
+/// counts. Stages and nodes are left out, because an unrelated edit can move the same stall to another one.
+const SYMPTOMS: [(&str, &[&str]); 7] = [
+    ("a node halts", &["halted without"]),
+    ("no leader", &["there is no leader", "nobody leads"]),
+    ("leaders keep changing", &["no elected leader lasts", "was elected only", "keeps winning"]),
+    ("the leader has no quorum", &["is not connected to a quorum"]),
+    ("a node does not catch up", &["not catch up"]),
+    ("the nodes are never idle", &["never all idle", "never rest"]),
+    (
+        "the leader does not complete requests",
+        &[
+            "not complete new requests",
+            "answers no new request",
+            " commits ",
+            " applies ",
+            "its last entries",
+        ],
+    ),
+];
+
+/// Names the way in which a cluster has stalled. `None` if `text` does not show it.
+#[must_use]
+pub fn stall_symptom(text: &str) -> Option<&'static str> {
+    let kind = Stall::from_stored(text);
+    if kind != Stall::Recovery {
+        return Some(kind.title());
+    }
+    let symptom = SYMPTOMS.iter().find(|(_, phrases)| phrases.iter().any(|phrase| text.contains(phrase)));
+    symptom.map(|(name, _)| *name)
+}
+
 /// Returns true if `found` is the stall that an earlier run has saved. An edit of the system changes its numbers, and
 /// another release may change its words.
 pub(super) fn is_same_stall(saved: &Finding, found: &Finding) -> bool {

@@ -16,6 +16,7 @@ use whitewater_check::property::{Property, PropertyClass};
 use whitewater_report::format::pluralize;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
+use whitewater_sim::stall_symptom;
 use whitewater_sim::verdict::{ExpectationKey, ExpectationKind};
 
 /// What the attempts say about a saved failure. Each text is for the report.
@@ -36,6 +37,7 @@ pub(super) struct FailedAttempt {
     pub(super) attempt: Attempt,
     pub(super) job: Job,
     pub(super) run: RerunResult,
+    /// Whether it has the saved kind of failure. Any stall counts for a saved stall, whose bug it may hide.
     pub(super) is_same_failure: bool,
     /// Its failure, and the text of its capsule.
     pub(super) capsule: Option<(RecordedFailure, String)>,
@@ -306,8 +308,9 @@ impl SavedFailure {
     fn describe(&self, attempt: Attempt, job: Job, run: RerunResult) -> FailedAttempt {
         let capsule = self.capsule_of(attempt, &run);
         let is_same_failure = self.is_shown_by(&run);
+        let stall_change = capsule.as_ref().and_then(|(failure, _)| self.describe_stall_change(failure));
         let what = match capsule.as_ref().map(|(failure, _)| failure.property) {
-            _ if is_same_failure => "still reproduces".to_owned(),
+            _ if is_same_failure => stall_change.unwrap_or_else(|| "still reproduces".to_owned()),
             Some(Property::Progress) if run.summary.totals.stalled == 0 => "misses an expectation".to_owned(),
             Some(property) => format!("now violates {}", property.name()),
             None if run.has_hung_run => "a step does not return".to_owned(),
@@ -324,6 +327,16 @@ impl SavedFailure {
             Attempt::NearbySchedules => format!("{what} in a nearby schedule"),
         };
         FailedAttempt { attempt, job, run, is_same_failure, capsule, description }
+    }
+
+    /// Compares two stalls. `None` unless both this failure and `found` are stalls, and they differ.
+    fn describe_stall_change(&self, found: &RecordedFailure) -> Option<String> {
+        // Another release may have described the very same run in other words.
+        let saved = self.failure.as_ref().filter(|saved| saved.digest != found.digest)?;
+        let symptom = |failure: &RecordedFailure| stall_symptom(&failure.stall()?.facts.first()?.text);
+        let before = symptom(saved)?;
+        let now = symptom(found)?;
+        (before != now).then(|| format!("fails differently (before: {before}; now: {now})"))
     }
 
     fn capsule_of(&self, attempt: Attempt, run: &RerunResult) -> Option<(RecordedFailure, String)> {

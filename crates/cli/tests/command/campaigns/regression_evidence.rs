@@ -57,6 +57,36 @@ fn saved_stall_fails_although_it_has_an_excuse_now() {
 }
 
 #[test]
+fn saved_stall_that_stalls_in_another_way_fails_differently() {
+    let project = project("other-stall");
+    let no_time_to_elect = json!({ "run_for": "10ms", "settle_within": "10ms" });
+    for (saved, before) in [
+        (
+            "cluster did not recover within 7s: there is no leader, although {n1, n2} are up and connected",
+            None,
+        ),
+        ("not within 6.000s: nobody leads, although n1 n2 are up and hear each other", None),
+        ("words that no release has used", None),
+        ("cluster did not recover within 7s: no elected leader lasts", Some("leaders keep changing")),
+        (
+            "cluster did not recover within 7s: leader n1 is idle but n3 did not catch up",
+            Some("a node does not catch up"),
+        ),
+        (
+            "not within 6.000s: n1 leads and answers no new request",
+            Some("the leader does not complete requests"),
+        ),
+        ("read did not complete within 7s: n1 has not answered", Some("read did not complete")),
+    ] {
+        project.write(REGRESSION, &capsule("progress", &[saved], no_time_to_elect.clone()));
+        let expected = before.map_or("still reproduces".to_owned(), |before| {
+            format!("fails differently (before: {before}; now: no leader)")
+        });
+        assert_contains(&test_regressions(&project, 3), &expected);
+    }
+}
+
+#[test]
 fn regression_whose_check_does_not_run_is_inconclusive() {
     let project = project("unchecked");
     for (options, exit, expected) in
