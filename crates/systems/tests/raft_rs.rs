@@ -160,6 +160,20 @@ fn fast_clock_on_node_with_shorter_log_can_prevent_election() {
     assert_passes(&run::<RaftRs>(no_drift_plan));
 }
 
+/// The checks never see the first entry in memory, and must not give it the term of the next snapshot.
+#[test]
+fn entry_that_a_crashed_step_has_written_and_compacted_keeps_its_term() {
+    let text = r#"{ version: 1, name: "compacted", nodes: 1, seed: 102016, run_for: "76ms", settle: false, heartbeat: "5s",
+        system: { "raft-rs": { check_quorum: 1, guards: 1, read_index: 1, snapshot_every: 1 } }, disk: { sync: "100us" },
+        timeline: [
+            { at: "0s", do: { timeout: { node: "n1" } } },
+            { at: "0s", do: { crash: { node: "n1", after_effects: 4 } }, for: "10ms" },
+            { at: "40.5ms", do: { timeout: { node: "n1" } } },
+            { at: "55.5ms", do: { crash: { node: "n1" } }, for: "20ms" }] }"#;
+    let verdict = run::<RaftRs>(Scenario::parse("compacted.json", text).unwrap().plan(102_016));
+    assert_eq!((verdict.outcome(), verdict.violations().next()), (Outcome::Held, None));
+}
+
 /// Clock drift is disabled, because a fast clock on a node with a short log can keep raft-rs from
 /// electing a leader.
 #[test]

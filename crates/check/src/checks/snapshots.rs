@@ -162,8 +162,9 @@ impl Checks {
             self.report_unknown_snapshot(at, index, term);
             return None;
         };
-        // The node compacted its own log, which changes no entry.
+        // The node compacted its own log, which changes no entry. A step that crashed may have written the last ones.
         if memory_log.hash_at(index) == source.hash_at(index) {
+            self.record_compacted_entries(at, index, term, replica.membership());
             return None;
         }
         // The snapshot replaces this node's log from where the logs diverge (§7).
