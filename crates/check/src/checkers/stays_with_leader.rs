@@ -7,7 +7,8 @@
 //!
 //! A leader counts as active for the min election timeout after each of its messages, measured by
 //! the receiver's clock. The simulator supplies that duration. A node that has since entered a
-//! newer term is not checked. A leader is its own active leader while a quorum has replied to it within that
+//! newer term is not checked, nor is one whose leader has stepped down and then sent it a message of the system's own kind.
+//! A leader is its own active leader while a quorum has replied to it within that
 //! duration, unless it has begun a transfer.
 
 use crate::exercised::OptionalCheck;
@@ -243,6 +244,22 @@ impl LeaderStickinessChecker {
         if self.is_enabled {
             let voter = &mut self.voters[node.slot()];
             voter.leader_contact = voter.leader_contact.filter(|_| voter.sticky_after_restart);
+        }
+    }
+
+    /// Records a message of the system's own from a node that no longer leads. It may say so, as KRaft's EndQuorumEpoch does,
+    /// and it may name the receiver as its successor.
+    pub(crate) fn on_message_from_non_leader(&mut self, node: NodeId, from: NodeId, kind: Kind) {
+        // These have another meaning.
+        let is_standard = || {
+            matches!(
+                kind.standard_name(),
+                "PreVote" | "PreVoteReply" | "Heartbeat" | "HeartbeatReply" | "TimeoutNow"
+            )
+        };
+        let contact = &mut self.voters[node.slot()].leader_contact;
+        if let Some((_, _, term)) = contact.take_if(|(_, leader, _)| *leader == from && !is_standard()) {
+            self.record_timeout_now(node, term);
         }
     }
 
