@@ -21,7 +21,7 @@ impl Choices {
 /// How the application around a node behaves, in either version of openraft.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Habits {
-    /// The time that the state machine takes for each batch of entries.
+    /// The time for which the state machine pauses before it applies entries.
     pub(super) apply_time: Duration,
     /// The max number of entries that a call carries. The transport reports a longer batch as partly accepted.
     pub(super) entries_per_call: usize,

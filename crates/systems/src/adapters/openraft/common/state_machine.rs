@@ -18,13 +18,15 @@ impl IoState {
 }
 
 impl NodeIo {
-    /// Takes the time that the state machine needs for a batch.
+    /// Makes the state machine late. The batches that queue up meanwhile take no more time, or small ones would make a
+    /// long log outlast the recovery check.
     pub(super) async fn pause_before_applying(&self) {
         let is_hurried = |state: &IoState| state.applies_at_once || state.queued_snapshot_count > 0;
         if !self.habits.apply_time.is_zero() && !is_hurried(&self.state.borrow()) {
             let (sender, interruption) = oneshot::channel();
             self.state.borrow_mut().apply_pause = Some(sender);
             _ = executor::timeout(self.habits.apply_time, interruption).await;
+            self.state.borrow_mut().applies_at_once = true;
         }
     }
 
