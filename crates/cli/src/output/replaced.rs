@@ -32,7 +32,7 @@ pub(crate) fn is_replaced(file: &Path, root: &Path) -> bool {
 pub(crate) fn warn_of_replaced(kept_reports: impl IntoIterator<Item = PathBuf>) {
     for folder in kept_reports {
         eprint(format_args!(
-            "warning: another campaign FAILED in this report folder; its report is now in {}",
+            "warning: an earlier campaign FAILED in this report folder; its report is now in {}",
             folder.display()
         ));
         eprint("help: give each campaign its own --report-dir");

@@ -255,3 +255,9 @@ fn one_bad_file_prevents_all_scenarios_from_running() {
     assert!(output.stdout.is_empty());
     assert_eq!(stderr(&output).matches("error: ").count(), 2, "{}", stderr(&output));
 }
+
+#[test]
+fn refused_value_of_an_option_is_located_in_the_override_that_gives_it() {
+    let output = whitewater(&["run", "suite/small", "--no-project", "--set", "entries_per_append=0"]);
+    assert!(stderr(&output).contains("--> --set:1:20"), "{}", stderr(&output));
+}

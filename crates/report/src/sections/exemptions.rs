@@ -34,7 +34,10 @@ pub fn notes(exemptions: &Exemptions) -> Vec<String> {
             known_failures.iter().map(|known| known_failure_note(known, "ignored")).collect()
         }
         known_failures => {
-            vec![format!("{} known failures are ignored; see --no-known-failures", known_failures.len())]
+            vec![format!(
+                "{} known failures do not fail a run; with --no-known-failures, they do",
+                known_failures.len()
+            )]
         }
     };
     exemptions.waivers().iter().map(waiver_note).chain(known_failure_notes).collect()

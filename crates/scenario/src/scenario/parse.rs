@@ -116,8 +116,9 @@ fn parse_without_variants(source: Source<'_>, overrides: &[Setting]) -> Result<P
     match parsed_file.filter(|_| is_valid) {
         Some((mut file, span_tree)) => {
             let timeline_entry_lines = find_timeline_entry_lines(source.text, &patched_text, &span_tree);
-            let system_config_locations =
-                config_part_ranges(&file, &span_tree).into_iter().map(|(config_part, range)| {
+            let system_config_locations = config_part_ranges(&file, &span_tree, &patched_text)
+                .into_iter()
+                .map(|(config_part, range)| {
                     let (source_index, range) = patched_text.source_range_of(&range);
                     (config_part, source_by_index(source_index).diagnostic(range, "", None))
                 });

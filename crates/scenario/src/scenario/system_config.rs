@@ -8,6 +8,7 @@ use crate::model::per_node::{join_bugs, split_node_prefix, with_node_prefix};
 use crate::model::plan::SystemConfig;
 use crate::scenario::Scenario;
 use crate::syntax::diagnostic::Diagnostic;
+use crate::syntax::patch::PatchedText;
 use crate::syntax::path::{JsonPath, PathStep};
 use crate::syntax::spans::JsonNode;
 use std::collections::BTreeMap;
@@ -101,13 +102,18 @@ fn values_to_validate(option_value: &MaybeRandom<u64>) -> Vec<u64> {
 pub(crate) fn config_part_ranges(
     file: &ScenarioFile,
     span_tree: &JsonNode,
+    text: &PatchedText,
 ) -> BTreeMap<ConfigPart, Range<usize>> {
     let field_range = |name: &str| {
         let path = JsonPath::Root.field("system");
         let located_value = with_option_path(&path.field(file.system.name()), name, |path| {
             span_tree.find_by_path(&path.path_steps())
         });
-        located_value.range_with_key.unwrap_or_else(|| located_value.node.range.clone())
+        let value = located_value.node.range.clone();
+        // An override of an existing field replaces only its value.
+        let has_one_source =
+            |field: &Range<usize>| text.source_range_of(field).0 == text.source_range_of(&value).0;
+        located_value.range_with_key.filter(has_one_source).unwrap_or(value)
     };
     let option_ranges =
         file.system.options().map(|(name, _)| (ConfigPart::Option(name.to_owned()), field_range(name)));

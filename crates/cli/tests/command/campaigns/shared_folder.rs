@@ -8,7 +8,7 @@ const PASSING: &[&str] = &["fuzz", "campaign/small", "--seeds", "1"];
 
 #[track_caller]
 fn assert_failure_is_kept(project: &ComponentProject, output: &str) {
-    let (_, rest) = output.split_once("another campaign FAILED").expect(output);
+    let (_, rest) = output.split_once("an earlier campaign FAILED").expect(output);
     let folder = rest.lines().next().and_then(|line| line.rsplit(' ').next()).expect("it names a folder");
     assert_contains(&project.read(&format!("{folder}/summary.md")), "FAILED");
     assert!(fs::read_dir(project.path().join(folder).join("failures")).is_ok_and(|files| files.count() > 0));
@@ -18,9 +18,9 @@ fn assert_failure_is_kept(project: &ComponentProject, output: &str) {
 fn failure_is_kept_unless_the_same_tests_run_again() {
     let project = ComponentProject::new("shared-sequential");
     project.run(FAILING, 1);
-    assert!(!project.run(FAILING, 1).contains("another campaign"));
+    assert!(!project.run(FAILING, 1).contains("an earlier campaign"));
     assert_failure_is_kept(&project, &project.run(PASSING, 0));
-    assert!(!project.run(FAILING, 1).contains("another campaign"));
+    assert!(!project.run(FAILING, 1).contains("an earlier campaign"));
 }
 
 #[test]

@@ -249,10 +249,13 @@ impl TestReport {
         );
         let title = "known failure is more frequent than recorded".to_owned();
         let mut item = FailureItem::new(Status::of_failure(known.cause.property()), title, message);
-        item.details.push(format!(
-            "A new bug may have the same cause. If not, run `{}`.",
-            self.record_command("--record-known-failures")
-        ));
+        let has_settings = self.record.subjects.iter().any(|subject| !subject.asked.settings.is_empty());
+        item.details.push(if has_settings {
+            "--set may have made it more frequent, or a new bug may have the same cause. Test without --set to tell.".to_owned()
+        } else {
+            let command = self.record_command("--record-known-failures");
+            format!("A new bug may have the same cause. If not, run `{command}`.")
+        });
         item.replay_command = occurrences.example.as_ref().and_then(|(seed, name)| {
             if let Some(results) = self.component_of(&known.cause) {
                 return Some(format!("{} why {} --seed {seed}", results.command, printable(name)));

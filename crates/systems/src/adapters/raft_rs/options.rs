@@ -120,6 +120,9 @@ impl Options {
                 (_, Some(switch)) if value <= 1 => *switch = value == 1,
                 (_, Some(_)) => return Err(Unsupported(format!("{name} is {value}; it must be 0 or 1"))),
                 ("snapshot_every", _) => options.snapshot_every = if value == 0 { u64::MAX } else { value },
+                ("entries_per_append", _) if value == 0 => {
+                    return Err(Unsupported("entries_per_append is 0; it must be at least 1".to_owned()));
+                }
                 ("entries_per_append", _) => options.entries_per_append = Some(value),
                 (MEMBERS_OPTION, _) => options.initial_voter_count = u8::try_from(value).unwrap_or(u8::MAX),
                 (DISRUPTION_OPTION, _) if value <= 1 => {}
