@@ -107,6 +107,7 @@ test-generated: ## many generated scenarios; FIRST_SCENARIO selects other ones
 	$(STEP) 'agreement of the commands' env SCENARIOS=$(call size,60,1000) $(CARGO_TEST) --test command agreement:: -- --nocapture --include-ignored
 	$(STEP) 'generated scenarios' env SCENARIOS=$(call size,2000,50000) $(CARGO_TEST) --test generated -- --nocapture
 	$(STEP) 'combined variants' env SCENARIOS=$(call size,1000,20000) $(CARGO_TEST) --test simulations combined_variants
+	$(STEP) 'random timing' env SCENARIOS=$(call size,600,1500) $(CARGO_TEST) --test simulations variants::timing
 test-mutants: build-tests ## a sample of the C example's mutants; each must fail, get a note, or be listed as correct
 	$(STEP) mutants $(call with,python3,mutants) python3 crates/bench/benches/mutants $(TESTED) --sample $(call size,20,4)
 test-noraft: build-tests ## every scenario on another Raft

@@ -258,7 +258,7 @@ fn commit_without_any_ack_is_blamed_after_a_pre_vote() {
 fn regressions_after_a_failed_test_get_no_advice_on_folders() {
     let folder = Folder::new("regressions", r#""run_for": "1s""#);
     folder.expect(1, "test --bug forgets-vote --fail-fast", &[]);
-    assert!(!folder.expect(0, "test --no-project --regressions", &[]).contains("another campaign"));
+    assert!(!folder.expect(0, "test --no-project --regressions", &[]).contains("an earlier campaign"));
 }
 
 #[test]
@@ -457,7 +457,7 @@ fn standing_delay_excuses_only_a_stall_that_ends_with_it() {
     folder.expect(
         3,
         "run a.json --seeds 10 --bug votes-once-and-for-all",
-        &["0 runs passed", "this control run made the timing good"],
+        &["0 runs passed", "this control run ended each `delay`"],
     );
 }
 

@@ -305,13 +305,17 @@ impl Environment {
         latency.saturating_mul(2).saturating_add(sync_latency)
     }
 
-    /// Makes each link and disk that can take longer than `max` take between half of it and `max`.
+    /// Makes each link that can take longer than `max` take between half of it and `max`.
     pub(crate) fn cap_latencies(&mut self, max: Nanos) {
-        for latency in self.network.latencies_mut().chain([&mut self.sync_latency]) {
-            if Distribution::max(latency) > max {
-                *latency = Distribution::uniform(max / 2, max);
-            }
+        for latency in self.network.latencies_mut().filter(|latency| Distribution::max(latency) > max) {
+            *latency = Distribution::uniform(max / 2, max);
         }
+        self.mean_latency_cache.take();
+    }
+
+    /// Makes each fsync take between half of `max` and `max`.
+    pub(crate) fn cap_sync_latency(&mut self, max: Nanos) {
+        self.sync_latency = Distribution::uniform(max / 2, max);
         self.mean_latency_cache.take();
     }
 
@@ -527,7 +531,7 @@ impl Environment {
 }
 
 /// Estimates the mean of a distribution from 1,024 evenly spaced draws.
-fn estimate_mean(distribution: &Distribution) -> Nanos {
+pub(crate) fn estimate_mean(distribution: &Distribution) -> Nanos {
     let evenly_spaced_draws = (0..1024_u32).map(|i| (i << 22) + (1 << 21));
     // Divide before adding, so that the sum of long latencies does not overflow.
     evenly_spaced_draws.map(|bits| distribution.sample(bits) / 1024).fold(0, Nanos::saturating_add)

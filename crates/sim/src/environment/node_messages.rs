@@ -112,6 +112,9 @@ impl Environment {
         (self.messages[slot].sequence, self.messages[slot].is_duplicate) = (sequence, false);
         let duplicate_delay = match delivery {
             DeliveryDecision::InFlight { duplicate_delay } => {
+                if self.network.delays.is_measuring(self.now) {
+                    self.network.delays.record((from, to), info.kind, delay, duplicate_delay);
+                }
                 self.dispatch_message(slot, bytes, delay);
                 duplicate_delay
             }

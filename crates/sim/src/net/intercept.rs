@@ -450,16 +450,6 @@ impl Interceptor {
         })
     }
 
-    /// Returns true if every vote request from `from` to `to` is duplicated.
-    pub(crate) fn repeats_vote_requests(&self, from: NodeId, to: NodeId) -> bool {
-        self.active_interceptions.iter().any(|interception| {
-            matches!(interception.interference, Interference::Duplicate(_))
-                && matches!(interception.filter.kind, None | Some(Kind::RequestVote))
-                && interception.filter.term.is_none()
-                && interception.covers_link(from, to)
-        })
-    }
-
     /// Returns true if a fault may affect any message from `from` to `to`.
     pub(crate) fn may_affect_link(&self, from: NodeId, to: NodeId) -> bool {
         // A late message may isolate either of its endpoints, so such a fault can affect any link.

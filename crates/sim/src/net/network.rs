@@ -9,6 +9,7 @@
 //! lost. Messages on a link may be reordered, unless the scenario enables in-order connections
 //! (`environment::connection`).
 
+use crate::net::delays::LinkDelays;
 use crate::net::tcp::MIN_RETRANSMISSION_TIMEOUT;
 use crate::ratio::scale_floor;
 use whitewater_check::observe::{Kind, MessageInfo};
@@ -81,6 +82,7 @@ pub(crate) struct Network {
     blocked_receivers: Vec<u64>,
     /// Set during the recovery phase, which has no random loss, duplication or reordering.
     random_faults_stopped: bool,
+    pub(crate) delays: LinkDelays,
 }
 
 impl Network {
@@ -88,6 +90,7 @@ impl Network {
     pub(crate) fn reset(&mut self, node_count: usize, plan: &NetworkPlan, keys: &KeyGenerator) {
         self.node_count = node_count;
         self.random_faults_stopped = false;
+        self.delays.stop();
         self.link_plans.clear();
         self.link_plans.push(plan.all.clone());
         self.link_plans.extend(plan.links.iter().map(|(_, _, link)| link.clone()));
@@ -121,15 +124,6 @@ impl Network {
 
     pub(crate) fn latencies_mut(&mut self) -> impl Iterator<Item = &mut Distribution> {
         self.link_plans.iter_mut().map(|plan| &mut plan.latency)
-    }
-
-    pub(crate) fn median_latency(&self, from: NodeId, to: NodeId) -> Nanos {
-        let link = &self.links[from.slot() * self.node_count + to.slot()];
-        scale_floor(
-            self.link_plans[usize::from(link.plan_index)].latency.median(),
-            link.latency_scale_ppm,
-            UNSCALED_LATENCY_PPM,
-        )
     }
 
     /// The sequence number of the last message sent from one node to another.

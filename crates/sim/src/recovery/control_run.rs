@@ -1,43 +1,69 @@
 //! Decides a stage that has timed out, with a control run where one can tell.
 //!
 //! The usual run excuses the stage, and notes that the excuse needs a control. `run::repeats` then runs the seed again. That
-//! run is the same until the timeout. There it provides good timing, and repeats the stage. If the cluster still stalls and a
-//! message filter may be the reason, it ends the filters too.
+//! run is the same until the timeout. There it removes the one thing that the excuse blames, and repeats the stage. It removes
+//! another only if the stage times out with another excuse.
 
-use crate::recovery::controls::{Controls, Relief};
+use crate::recovery::controls::{Controls, Relief, Reliefs};
 use crate::recovery::stage::RecoveryStage;
 use crate::recovery::stall_text::{FAILED_FILTER_CONTROL, FAILED_TIMING_CONTROL, is_same_stall};
-use crate::recovery::timing::good_latency;
+use crate::recovery::timing::{good_latency, may_have_bad_timing};
 use crate::recovery::{CheckVariant, Recovery};
 use crate::verdict::RecoveryOutcome;
 use crate::view::ClusterView;
 use whitewater_check::types::Nanos;
+use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::text::format_duration;
 
 #[derive(Debug, Default)]
 pub(crate) struct ControlRun {
-    /// In the usual run: the run that must confirm its first doubtful excuse.
+    /// The run that must confirm the doubtful excuses of this one.
     pub(crate) needed: Option<CheckVariant>,
-    /// In the control run: the last thing that it has changed, and when.
-    relief: Option<(Relief, Nanos)>,
+    /// In a control run: all that it has removed.
+    provided: Reliefs,
+    /// The last of those, and when.
+    last: Option<(Relief, Nanos)>,
+    /// How much work the bad timing had left in the nodes' queues, when the run last looked.
+    queued_work_time: Nanos,
 }
 
 impl ControlRun {
-    pub(super) fn has_good_timing(&self) -> bool {
-        self.relief.is_some()
+    pub(super) fn has_changed_something(&self) -> bool {
+        self.last.is_some()
+    }
+
+    /// Returns true if the relief would change something.
+    pub(super) fn can_provide(&self, view: &ClusterView<'_>, relief: Relief) -> bool {
+        let environment = view.environment;
+        !self.provided.contains(relief)
+            && match relief {
+                Relief::Latencies => {
+                    environment.network.link_plans().any(|link| link.latency.max() > good_latency(view))
+                }
+                Relief::Fsyncs => Distribution::max(&environment.sync_latency) > good_latency(view),
+                Relief::Delays | Relief::Drifts | Relief::Duplicates | Relief::Filters => {
+                    view.faults.iter().any(|active| relief.ends(active))
+                }
+            }
     }
 
     /// The end of the sentence about a stall in a control run.
     pub(super) fn describe_failure(&self) -> Option<String> {
-        let (relief, time) = self.relief.map(|(relief, time)| (relief, format_duration(time)))?;
-        Some(match relief {
-            Relief::GoodTiming => {
-                format!("; {FAILED_TIMING_CONTROL}, because this control run made the timing good at {time}")
+        let (relief, time) = self.last?;
+        let time = format_duration(time);
+        let change = match relief {
+            Relief::Delays => "ended each `delay`",
+            Relief::Latencies => "shortened the latencies",
+            Relief::Fsyncs => "shortened the fsyncs",
+            Relief::Drifts => "ended each `drift`",
+            Relief::Duplicates => "ended each `duplicate`",
+            Relief::Filters => {
+                return Some(format!(
+                    "; {FAILED_FILTER_CONTROL} excuses that, because this control run ended them at {time}"
+                ));
             }
-            Relief::NoFilters => {
-                format!("; {FAILED_FILTER_CONTROL}, because this control run ended them at {time}")
-            }
-        })
+        };
+        Some(format!("; {FAILED_TIMING_CONTROL}, because this control run {change} at {time}"))
     }
 }
 
@@ -45,7 +71,8 @@ impl Recovery {
     /// Returns the reason why the stage or the probe that has timed out could not pass, and what a control run would
     /// change to test it. A saved stall has none.
     pub(super) fn find_excuse(&self, view: &ClusterView<'_>) -> Option<(String, Option<Relief>)> {
-        let (fault, timing) = (self.find_liveness_skip_reason(view), self.describe_bad_timing(view));
+        let fault = self.find_liveness_skip_reason(view);
+        let (timing, timing_relief) = self.find_bad_timing(view).unzip();
         let is_saved = match &self.saved_stall {
             // Earlier releases waited longer for some stages with bad timing, so the saved stall may have begun later.
             Some(saved) if fault.is_none() => is_same_stall(saved, &self.liveness_violation(view)),
@@ -54,16 +81,19 @@ impl Recovery {
         // No control run can bring back a quorum that partitions, crashes or disks have taken.
         let relief = if fault.is_some() && !view.has_quorum_despite_partitions(view.healthy_nodes()) {
             None
-        } else if timing.is_some() {
-            Some(Relief::GoodTiming)
         } else {
-            view.faults.iter().any(|it| it.is_filter() || it.loses_messages()).then_some(Relief::NoFilters)
+            let has_blocking_delay =
+                view.nodes().any(|from| view.nodes().any(|to| view.is_link_too_slow(from, to)));
+            let link_faults = [Relief::Delays].into_iter().filter(|_| has_blocking_delay && fault.is_some());
+            timing_relief.or(link_faults
+                .chain([Relief::Filters])
+                .find(|relief| self.control.can_provide(view, *relief)))
         };
         // Bad timing lets the logs diverge. If a filter makes a node depose every leader, none may last to repair them.
         let aftermath = || {
             let has_elections =
                 view.environment.counters.last_election_at > self.diagnosis_window_start(view);
-            (self.control.has_good_timing() && relief.is_some() && has_elections)
+            (self.control.has_changed_something() && relief.is_some() && has_elections)
                 .then(|| "no leader lasts after the bad timing".to_owned())
         };
         fault.or(timing).or_else(aftermath).filter(|_| !is_saved).map(|reason| (reason, relief))
@@ -73,16 +103,26 @@ impl Recovery {
     pub(super) fn time_out_stage(&mut self, cluster: &mut dyn Controls) {
         let view = &cluster.view();
         assert!(view.environment.now >= self.deadline && !self.probes.is_active(), "{:?}", self.stage);
+        // While old fsyncs drain, the nodes queue new ones behind them. A queue that keeps shrinking is not yet a stall.
+        let queued_work_time = view.max_queued_work_time();
+        if view.has_queued_work() && queued_work_time < self.control.queued_work_time {
+            self.control.queued_work_time = queued_work_time;
+            let drained_at = view.environment.now.saturating_add(queued_work_time);
+            return self.restart_time_limit(cluster, drained_at);
+        }
         let Some((reason, relief)) = self.find_excuse(view) else {
             if self.was_held_up_by_delayed_message(view) {
-                self.wait_for_connections(cluster);
+                self.restart_time_limit(cluster, self.connections_clear_at);
             } else {
                 self.outcome = Some(RecoveryOutcome::Stalled);
             }
             return;
         };
-        self.control.needed = self.control.needed.or(relief.map(|_| CheckVariant::Control));
-        match relief.filter(|_| matches!(self.variant, CheckVariant::Control | CheckVariant::ProbeControl)) {
+        let is_control = matches!(self.variant, CheckVariant::Control { .. });
+        if relief.is_some() && !is_control {
+            self.control.needed.get_or_insert(CheckVariant::Control { before_probes: Reliefs::default() });
+        }
+        match relief.filter(|_| is_control) {
             Some(relief) => self.repeat_stage_with(cluster, relief),
             // The first two stages only watch, so a later one may still show that the cluster recovers.
             None if self.test_write.is_none() => self.skip_to_write_stage(
@@ -104,33 +144,48 @@ impl Recovery {
             self.outcome = Some(RecoveryOutcome::Stalled);
             return;
         };
-        if relief == Some(Relief::GoodTiming) {
-            self.control.needed.get_or_insert(CheckVariant::ProbeControl);
+        if let Some(relief) = relief.filter(|relief| Relief::OF_TIMING.contains(relief)) {
+            let before_probes = self.reliefs_before_probes();
+            assert!(!before_probes.contains(relief), "{relief:?} was provided before this probe");
+            self.control.needed = Some(CheckVariant::Control { before_probes: before_probes.with(relief) });
         }
         self.outcome = Some(RecoveryOutcome::Impossible);
         self.excuse.get_or_insert(reason);
     }
 
-    /// A probe cannot be repeated, so a control run provides good timing before it.
+    fn reliefs_before_probes(&self) -> Reliefs {
+        match self.variant {
+            CheckVariant::Control { before_probes } => before_probes,
+            CheckVariant::Usual | CheckVariant::StartsWithAllNodes => Reliefs::default(),
+        }
+    }
+
     pub(super) fn prepare_probe(&mut self, cluster: &mut dyn Controls) {
-        if self.variant == CheckVariant::ProbeControl && !self.control.has_good_timing() {
-            self.relieve(cluster, Relief::GoodTiming);
+        for relief in Relief::OF_TIMING {
+            if self.reliefs_before_probes().contains(relief) && !self.control.provided.contains(relief) {
+                self.relieve(cluster, relief);
+            }
+        }
+    }
+
+    /// Notes that the timing has changed. What waits behind earlier messages on an ordered connection says nothing about it.
+    pub(super) fn observe_timing_from_now(&mut self, cluster: &mut dyn Controls) {
+        self.connections_clear_at = cluster.view().environment.connections.last_arrival_time();
+        if may_have_bad_timing(&cluster.view()) {
+            cluster.measure_delays(self.connections_clear_at);
         }
     }
 
     /// Returns for how long earlier messages and fsyncs may still be under way.
     fn relieve(&mut self, cluster: &mut dyn Controls, relief: Relief) -> Nanos {
+        assert!(!self.control.provided.contains(relief), "{relief:?} is provided once");
+        self.observe_timing_from_now(cluster);
         let view = &cluster.view();
-        assert!(
-            self.control.relief.is_none_or(|(earlier, _)| earlier < relief),
-            "{relief:?} is provided once"
-        );
-        self.control.relief = Some((relief, view.environment.now));
-        self.connections_clear_at = view.environment.connections.last_arrival_time();
-        let (latency, backlog_time) = (
-            good_latency(view),
-            view.environment.mean_round_trip().saturating_add(view.max_queued_work_time()),
-        );
+        self.control.provided = self.control.provided.with(relief);
+        self.control.last = Some((relief, view.environment.now));
+        self.control.queued_work_time = view.max_queued_work_time();
+        let latency = good_latency(view);
+        let backlog_time = view.environment.mean_round_trip().saturating_add(self.control.queued_work_time);
         cluster.relieve(relief, latency).saturating_add(backlog_time)
     }
 

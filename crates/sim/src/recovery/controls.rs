@@ -1,10 +1,12 @@
 //! All that the recovery check can do to a cluster. Sets of nodes are bitmasks.
 
+use crate::active_faults::{ActiveFault, FaultKind, NodeFault};
 use crate::clients::Request;
 use crate::monitors::step_down::Resignations;
 use crate::view::{ClusterView, RecoveryPhase};
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Command, Nanos, NodeId};
+use whitewater_scenario::plan::Interference;
 
 pub(crate) trait Controls {
     fn view(&self) -> ClusterView<'_>;
@@ -15,8 +17,11 @@ pub(crate) trait Controls {
 
     /// Ends the faults of disks and clocks, except for permanent ones.
     fn repair_nodes(&mut self);
-    /// Ends standing faults, and caps each latency and fsync. Returns the longest delay, for which messages may still be in flight.
+    /// Ends one kind of standing fault, or caps the latencies or the fsyncs. Returns the longest delay that it has ended, for
+    /// which messages may still be in flight.
     fn relieve(&mut self, relief: Relief, max_latency: Nanos) -> Nanos;
+    /// Forgets the delays of the messages so far, and measures those from `since` on.
+    fn measure_delays(&mut self, since: Nanos);
     /// Crashes `kept_down_nodes`, and resumes or restarts all others.
     fn run_all_except(&mut self, kept_down_nodes: u64);
     fn crash_nodes(&mut self, nodes: u64);
@@ -45,13 +50,44 @@ pub(crate) trait Controls {
     fn announce(&mut self, milestone: Milestone);
 }
 
-/// What a control run changes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// The one thing that a control run removes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Relief {
-    /// No `delay`, `drift` or `duplicate`, and no slow link or disk.
-    GoodTiming,
-    /// No `drop`, `hold` or `straggle` either.
-    NoFilters,
+    Delays,
+    Latencies,
+    Fsyncs,
+    Drifts,
+    Duplicates,
+    /// Each `drop`, `hold` and `straggle`.
+    Filters,
+}
+
+impl Relief {
+    pub(crate) const OF_TIMING: [Self; 5] =
+        [Self::Delays, Self::Latencies, Self::Fsyncs, Self::Drifts, Self::Duplicates];
+
+    pub(crate) fn ends(self, active: &ActiveFault) -> bool {
+        match self {
+            Self::Delays => matches!(active.fault.kind, FaultKind::Filter(Interference::Delay(_))),
+            Self::Duplicates => matches!(active.fault.kind, FaultKind::Filter(Interference::Duplicate(_))),
+            Self::Drifts => active.is_like(NodeFault::DRIFT),
+            Self::Filters => active.loses_messages(),
+            Self::Latencies | Self::Fsyncs => false,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Reliefs(u8);
+
+impl Reliefs {
+    pub(crate) fn with(self, relief: Relief) -> Self {
+        Self(self.0 | 1 << relief as u8)
+    }
+
+    pub(crate) fn contains(self, relief: Relief) -> bool {
+        self.with(relief) == self
+    }
 }
 
 /// A point in the recovery check that matters to the scenario's expectations and requests.

@@ -52,7 +52,7 @@ use crate::node::selection::pick_random_nodes;
 use crate::recovery::allowances::{Allowance, NO_FAILOVER_REASON, may_be_lost_to_sleepers};
 use crate::recovery::capacity::CapacityCheck;
 use crate::recovery::control_run::ControlRun;
-use crate::recovery::controls::{Controls, Milestone};
+use crate::recovery::controls::{Controls, Milestone, Reliefs};
 use crate::recovery::convergence::{NoOpStreakStart, no_op_streak_start};
 use crate::recovery::passive_stages::PassiveStageState;
 use crate::recovery::probes::LivenessProbeState;
@@ -78,9 +78,10 @@ pub(crate) enum CheckVariant {
     /// It keeps no node down before its first write, so that it cannot decide the scenario's expectations.
     StartsWithAllNodes,
     /// It ends bad timing or message filters instead of accepting them as an excuse; see `control_run`.
-    Control,
-    /// The same for the excuse of a probe.
-    ProbeControl,
+    Control {
+        /// What has excused a probe. A probe cannot be repeated, so that is removed before the first one.
+        before_probes: Reliefs,
+    },
 }
 
 /// The state of the recovery check.
@@ -132,9 +133,9 @@ impl Recovery {
         let terms = view.environment.processes.iter().map(|process| process.disk.hard_state().term);
         self.highest_term_at_start = terms.max().unwrap_or(0);
         self.probes.suspects = suspects;
-        self.connections_clear_at = view.environment.connections.last_arrival_time();
+        self.observe_timing_from_now(cluster);
         // Begin the first stage before restarting nodes, because a restarted node takes a step immediately.
-        if view.environment.capacity.is_limited {
+        if cluster.view().environment.capacity.is_limited {
             self.begin_capacity_check(cluster);
         } else {
             self.begin_under_load_stage(cluster);
@@ -393,8 +394,10 @@ impl Recovery {
             self.begin_write_stage(cluster, RecoveryStage::AfterCrash);
         } else if depends_on_filter {
             // A filter counts as cutting its links, although an election might get past it.
-            self.probes.first_skipped_check.get_or_insert(NO_FAILOVER_REASON);
-            cluster.announce(Milestone::SparesLeader);
+            // Sparing the leader counts as the filters' effect only if the output says so.
+            if *self.probes.first_skipped_check.get_or_insert(NO_FAILOVER_REASON) == NO_FAILOVER_REASON {
+                cluster.announce(Milestone::SparesLeader);
+            }
         } else {
             self.probes.lacks_spare_node = has_enough_voters && !keeps_nodes_down;
         }

@@ -2,7 +2,7 @@
 
 use whitewater_check::finding::{Finding, Stall};
 
-pub(super) const FAILED_FILTER_CONTROL: &str = "no standing message filter or `drift` excuses that";
+pub(super) const FAILED_FILTER_CONTROL: &str = "no standing message filter";
 
 pub(super) const FAILED_TIMING_CONTROL: &str = "bad timing does not excuse that";
 

@@ -173,6 +173,7 @@ impl Controls for FakeCluster {
     forbidden! {
         crash_nodes(u64);
         relieve(controls::Relief, Nanos) -> Nanos;
+        measure_delays(Nanos);
         restart_nodes(u64);
         restore_capacity();
         lift_capacity(bool);

@@ -58,10 +58,10 @@ impl Recovery {
             && view.environment.now < self.connections_clear_at.saturating_add(limit)
     }
 
-    /// Counts the time limit of the current stage from when the connections are clear.
-    pub(super) fn wait_for_connections(&mut self, cluster: &mut dyn Controls) {
+    /// Counts the time limit of the current stage from `start`, until which the cluster is held up.
+    pub(super) fn restart_time_limit(&mut self, cluster: &mut dyn Controls, start: Nanos) {
         let view = &cluster.view();
-        self.deadline = self.connections_clear_at.saturating_add(self.stage_timeout(view, self.stage));
+        self.deadline = start.saturating_add(self.stage_timeout(view, self.stage));
         assert!(self.deadline > view.environment.now, "the stage has had its time");
         let (time_left, poll_interval) =
             (self.deadline - view.environment.now, view.election_timeouts_to_nanos(1));
@@ -73,8 +73,7 @@ impl Recovery {
 
     /// Returns true if an earlier stage was excused, and a round trip still outlasts a timeout. A control run then decides.
     fn has_timed_out_on_slow_links(&self, view: &ClusterView<'_>) -> bool {
-        self.control.needed.is_some()
-            && !self.control.has_good_timing()
+        (self.control.needed.is_some() || self.control.has_changed_something())
             && view.round_trip() >= view.plan.timing.election_timeout_min
     }
 }

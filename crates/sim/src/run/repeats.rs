@@ -82,8 +82,11 @@ impl<S: System> Simulation<S> {
         }
         let is_cut_short = |repetition: &Verdict| repetition.events >= settings.max_events;
         // A run goes on after it has broken an invariant, and reports its excuse, so that needs a control too.
-        if let Some(variant) = questions.control.filter(|_| !self.exemptions.waives(Property::Progress)) {
+        let mut needed_control = questions.control.filter(|_| !self.exemptions.waives(Property::Progress));
+        while let Some(variant) = needed_control {
             let control = self.run_once(plan.clone(), settings, None, None, variant)?;
+            // A probe may have failed with another excuse, which the next run removes too.
+            needed_control = self.open_questions.control;
             // A control run that ends early, as in a message storm, has shown no recovery.
             let has_recovered =
                 matches!(control.settling, RecoveryOutcome::Settled | RecoveryOutcome::Impossible);

@@ -165,6 +165,12 @@ impl ClusterView<'_> {
     /// needs a quorum to commit. The two are usually equal. Returns `None` if Raft does not require the
     /// node to start elections.
     pub(crate) fn quorum_configs_for(&self, node: NodeId) -> Option<[Membership; 2]> {
+        let (configs, must_campaign) = self.configs_and_duty_of(node);
+        must_campaign.then_some(configs)
+    }
+
+    /// The same configurations for any node, since one that is no voter may still lead, and whether it must start elections.
+    pub(super) fn configs_and_duty_of(&self, node: NodeId) -> ([Membership; 2], bool) {
         let committed_configs = &self.membership.committed_configs;
         let disk = &self.environment.processes[node.slot()].disk;
         let mut last_two_configs = committed_configs.last_two_configs;
@@ -184,10 +190,10 @@ impl ClusterView<'_> {
             && self.membership_of_node(node) != latest_config
             && !self.observed_design.adopts_on_append(node)
         {
-            return is_voter(previous_config).then_some([previous_config, latest_config]);
+            return ([previous_config, latest_config], is_voter(previous_config));
         }
         // Thesis §4.2.2: a node may be needed as leader until its removal is committed.
-        (is_voter(latest_config) || is_voter(committed_configs.members())).then_some([latest_config; 2])
+        ([latest_config; 2], is_voter(latest_config) || is_voter(committed_configs.members()))
     }
 
     /// The healthy nodes whose logs could win them an election among the healthy nodes.

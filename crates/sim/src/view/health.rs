@@ -1,7 +1,6 @@
 //! The simulator's view of a recovering cluster: which nodes are healthy, which are connected, and
 //! whether they contain a quorum.
 
-use crate::environment::Environment;
 use crate::net::intercept::LinkBlockingCriteria;
 use crate::node::disk::DiskCondition;
 use crate::view::ClusterView;
@@ -106,15 +105,6 @@ impl ClusterView<'_> {
         mean + delays.filter(|delay| *delay < criteria.max_round_trip).max().unwrap_or(0)
     }
 
-    /// The median time for a request, an fsync and the reply, with the standing delays.
-    pub(crate) fn median_round_trip(&self, from: NodeId, to: NodeId) -> Nanos {
-        let Environment { network, interceptor, sync_latency, .. } = self.environment;
-        let delay = interceptor.round_trip_delay(from, to, self.link_blocking_criteria());
-        [network.median_latency(from, to), sync_latency.median(), network.median_latency(to, from)]
-            .into_iter()
-            .fold(delay, Nanos::saturating_add)
-    }
-
     /// Returns true if messages from one node to another are delayed for so long that they count as blocked.
     pub(crate) fn is_link_too_slow(&self, from: NodeId, to: NodeId) -> bool {
         self.environment.interceptor.has_excessive_delay(from, to, self.link_blocking_criteria())
@@ -125,6 +115,12 @@ impl ClusterView<'_> {
         from == to
             || !environment.network.is_cut(from, to)
                 && !environment.interceptor.makes_link_unusable(from, to, criteria)
+    }
+
+    /// Returns true if the messages that Raft needs pass between two nodes in each direction, however late.
+    pub(crate) fn are_connected_despite_delays(&self, a: NodeId, b: NodeId) -> bool {
+        let criteria = LinkBlockingCriteria { max_round_trip: Nanos::MAX, ..self.link_blocking_criteria() };
+        self.can_reach(a, b, criteria) && self.can_reach(b, a, criteria)
     }
 
     /// Returns true if at least some messages pass between two nodes in each direction, however late.
@@ -152,8 +148,7 @@ impl ClusterView<'_> {
 
     /// Returns true if the members of `nodes` that are connected to `leader` form a commit quorum.
     pub(crate) fn can_commit_with(&self, leader: NodeId, nodes: u64) -> bool {
-        let required_configs =
-            self.quorum_configs_for(leader).unwrap_or([self.membership.committed_configs.members(); 2]);
+        let (required_configs, _) = self.configs_and_duty_of(leader);
         required_configs.iter().all(|members| {
             self.membership
                 .quorum_sizes

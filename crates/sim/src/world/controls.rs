@@ -120,7 +120,16 @@ impl<S: System> Controls for World<S> {
 
     fn relieve(&mut self, relief: Relief, max_latency: Nanos) -> Nanos {
         self.settle_expectations();
-        self.environment.cap_latencies(max_latency);
+        let drifting_nodes = self.faults.held(NodeFault::DRIFT);
+        let ended = lifetime::end_where(self, |active| relief.ends(active));
+        match relief {
+            Relief::Latencies => self.environment.cap_latencies(max_latency),
+            Relief::Fsyncs => self.environment.cap_sync_latency(max_latency),
+            Relief::Drifts => lifetime::update_nodes(self, NodeFault::DRIFT, drifting_nodes),
+            // These have held up retransmissions too.
+            Relief::Delays | Relief::Filters => sockets::hurry(&mut self.environment),
+            Relief::Duplicates => {}
+        }
         let delay_of = |active: &ActiveFault| {
             if let FaultKind::Filter(Interference::Delay(delay)) = active.fault.kind {
                 Some(delay)
@@ -128,18 +137,11 @@ impl<S: System> Controls for World<S> {
                 None
             }
         };
-        let drifting_nodes = self.faults.held(NodeFault::DRIFT);
-        let ended = lifetime::end_where(self, |active| {
-            if active.loses_messages() {
-                relief == Relief::NoFilters
-            } else {
-                active.is_filter() || active.is_like(NodeFault::DRIFT)
-            }
-        });
-        lifetime::update_nodes(self, NodeFault::DRIFT, drifting_nodes);
-        // The filters have blocked retransmissions too.
-        sockets::hurry(&mut self.environment);
         ended.iter().filter_map(delay_of).max().unwrap_or(0)
+    }
+
+    fn measure_delays(&mut self, since: Nanos) {
+        self.environment.network.delays.measure_from(since, self.plan.nodes);
     }
 
     fn run_all_except(&mut self, kept_down_nodes: u64) {

@@ -255,7 +255,7 @@ fn stall_is_tolerated_when_injected_faults_leave_no_quorum() {
 
 #[test]
 fn message_filter_excuses_no_stall_that_outlasts_it() {
-    let expected_reason = "no standing message filter or `drift` excuses that";
+    let expected_reason = "no standing message filter excuses that";
     assert_stalls(&[NEVER_LEADS], &[CRASH_N3, r#""drop": { "from": "n2" }"#], expected_reason);
     assert_stalls(
         &[NEVER_LEADS, ("campaigns", 1)],
@@ -352,6 +352,6 @@ fn stall_fails_liveness_if_only_unused_message_kinds_are_blocked() {
 #[test]
 fn no_message_delay_excuses_a_stall_that_outlasts_it() {
     let delay_to_n2 = |duration| format!(r#""delay": {{ "to": "n2", "takes": "{duration}" }}"#);
-    assert_stalls(&[NEVER_LEADS], &[CRASH_N3, &delay_to_n2("10s")], "because this control run ended them");
+    assert_stalls(&[NEVER_LEADS], &[CRASH_N3, &delay_to_n2("10s")], "this control run ended each `delay`");
     assert_stalls(&[NEVER_LEADS], &[CRASH_N3, &delay_to_n2("100ms")], "no leader, although {n1, n2} are up");
 }

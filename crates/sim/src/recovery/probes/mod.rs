@@ -23,7 +23,7 @@ use crate::recovery::probes::attempt::new_probe_attempts;
 use crate::recovery::probes::catch_up::poll_catch_up;
 use crate::recovery::probes::membership_change::joint_config_probe;
 use crate::recovery::probes::starved_read::poll_starved_read_probe;
-use crate::recovery::probes::transfer::transfer_probe_if_needed;
+use crate::recovery::probes::transfer::transfer_probe;
 use crate::view::ClusterView;
 use attempt::{ProbeRetryState, ProbeStatus};
 use burst::BurstProbe;
@@ -34,7 +34,7 @@ use stability::StabilityProbe;
 use starved_read::StarvedReadProbe;
 use transfer::TransferProbe;
 use whitewater_check::finding::{Finding, Stall};
-use whitewater_check::types::{At, Nanos, Term};
+use whitewater_check::types::{At, Nanos, NodeId, Term};
 
 /// The number of times that the active probe is polled per maximum election timeout.
 const POLLS_PER_ELECTION_TIMEOUT: Nanos = 8;
@@ -58,6 +58,8 @@ pub(crate) struct LivenessProbeState {
     pub suspects: Suspects,
     has_sent_burst: bool,
     has_probed_stability: bool,
+    /// The only target that an earlier probe could offer, if the leader has refused it. The last stage probes again.
+    refused_transfer_target: Option<NodeId>,
     /// Whether a lasting fault has defeated a probe. Its request is then not probed again.
     is_defeated: bool,
     /// The admin request counters, saved before the first probe sent any request.
@@ -123,7 +125,10 @@ impl Recovery {
                         .map(LivenessProbe::MembershipChange)
                 })
                 .or_else(|| {
-                    transfer_probe_if_needed(view, min_term, leader)
+                    let unfinished =
+                        view.admin_requests.unfinished_transfer.filter(|(_, term)| *term >= min_term);
+                    let refused = self.probes.refused_transfer_target.filter(|_| is_last_stage);
+                    transfer_probe(view, unfinished.map(|(target, _)| target).or(refused)?, leader)
                         .filter(|_| may_administer)
                         .map(LivenessProbe::Transfer)
                 });
@@ -148,6 +153,7 @@ impl Recovery {
         // Each unfinished request is probed only once.
         if matches!(probe, LivenessProbe::Transfer(_)) {
             cluster.announce(Milestone::ProbesTransfer);
+            self.probes.refused_transfer_target = None;
         } else if matches!(probe, LivenessProbe::MembershipChange(change) if change.retries_request()) {
             cluster.announce(Milestone::ProbesChange);
         }
@@ -172,7 +178,9 @@ impl Recovery {
             (Stall::Change, target_configs.any(|config| config.voters != 0 && config != committed_config)),
             (
                 Stall::Transfer,
-                view.admin_requests.unfinished_transfer.is_some() && committed_config.voters.count_ones() > 1,
+                (view.admin_requests.unfinished_transfer.is_some()
+                    || self.probes.refused_transfer_target.is_some())
+                    && committed_config.voters.count_ones() > 1,
             ),
         ]
         .into_iter()

@@ -6,10 +6,11 @@ use crate::recovery::Recovery;
 use crate::recovery::allowances::Allowance;
 use crate::recovery::controls::Controls;
 use crate::recovery::probes::attempt::start_attempt_if_due;
+use crate::recovery::stage::RecoveryStage;
 use crate::replica::Ability;
 use crate::view::ClusterView;
 use whitewater_check::finding::Stall;
-use whitewater_check::types::{NodeId, Term};
+use whitewater_check::types::NodeId;
 use whitewater_scenario::text::nodes_in_mask;
 
 /// How often the probe tries a transfer that may be too slow to succeed.
@@ -21,6 +22,8 @@ const ABORTS_TO_FAIL: u64 = 4;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TransferProbe {
     target: NodeId,
+    /// A bitmask of the targets so far.
+    tried_targets: u64,
     /// The number of leadership transfers that were refused in the run before the probe started.
     refusals_at_start: u64,
     refusals_at_last_attempt: u64,
@@ -75,15 +78,7 @@ impl Recovery {
             return ProbeStatus::Finished;
         }
         if has_expired {
-            let detail = format!(
-                "voter {} is up and connected, but did not become leader ({} requests, {} refused)",
-                probe.target,
-                attempts.attempt_count,
-                refusal_count - probe.refusals_at_start
-            );
-            let response_summary =
-                describe_responses(refusal_count - probe.refusals_at_start, attempts.attempt_count);
-            return attempts.timeout_failure(Stall::Transfer, probe.target, response_summary, &detail);
+            return self.time_out_transfer_probe(probe, attempts, refusal_count - probe.refusals_at_start);
         }
         if let Some(leader) = start_attempt_if_due(cluster, attempts) {
             // A system may reject particular targets, for example by priority. After a refusal, try the
@@ -93,25 +88,55 @@ impl Recovery {
                 self.probes.record_skipped_probe(Stall::Transfer);
                 return ProbeStatus::Finished;
             };
-            (probe.target, probe.refusals_at_last_attempt) = (target, refusal_count);
+            probe.target = target;
+            probe.tried_targets |= target.bit();
+            probe.refusals_at_last_attempt = refusal_count;
             cluster.transfer(leader, target);
         }
         ProbeStatus::Pending
     }
+
+    fn time_out_transfer_probe(
+        &mut self,
+        probe: &TransferProbe,
+        attempts: &ProbeRetryState,
+        refusal_count: u64,
+    ) -> ProbeStatus {
+        let TransferProbe { target, tried_targets, .. } = *probe;
+        let attempt_count = attempts.attempt_count;
+        // A leader may rightly refuse one node, such as a witness. But a saved stall must keep failing.
+        if refusal_count >= attempt_count && tried_targets.is_power_of_two() && self.saved_stall.is_none() {
+            if self.stage == RecoveryStage::AllNodesUp {
+                self.probes.record_skipped_probe(Stall::Transfer);
+            } else {
+                // The last stage may bring back another target.
+                self.probes.refused_transfer_target = Some(target);
+            }
+            return ProbeStatus::Finished;
+        }
+        let detail = format!(
+            "voter {target} is up and connected, but did not become leader ({attempt_count} requests, {refusal_count} refused)"
+        );
+        attempts.timeout_failure(
+            Stall::Transfer,
+            target,
+            describe_responses(refusal_count, attempt_count),
+            &detail,
+        )
+    }
 }
 
-/// Returns a probe if the last valid leadership transfer was requested in term `min_term` or later and
-/// did not complete.
-pub(super) fn transfer_probe_if_needed(
+/// Returns a probe that repeats an unfinished transfer to `target`, if some voter can take over.
+pub(super) fn transfer_probe(
     view: &ClusterView<'_>,
-    min_term: Term,
+    target: NodeId,
     leader: NodeId,
 ) -> Option<TransferProbe> {
-    let (target, _) = view.admin_requests.unfinished_transfer.filter(|(_, term)| *term >= min_term)?;
     let target = pick_transfer_target(view, leader, target.0)?;
     let refusal_count = view.environment.counters.admin_request_counts.transfers.refused;
     Some(TransferProbe {
         target,
+        tried_targets: 0,
         refusals_at_start: refusal_count,
         refusals_at_last_attempt: refusal_count,
         aborts_at_start: view.environment.counters.admin_request_counts.transfers.gave_up,

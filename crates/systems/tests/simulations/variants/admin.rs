@@ -122,7 +122,7 @@ impl Node {
     }
 
     pub(super) fn start_leader_transfer(&mut self, to: NodeId, io: &mut NodeEffects<'_>) {
-        if !self.can_transfer_to(to) {
+        if !self.can_transfer_to(to) || to.0 + 1 == self.node_count && self.uses(Variant::Witness) {
             return io.transferred(to, Transferred::Refused);
         }
         self.pending_transfer = Some((to, io.clock() + self.election_timeout.1));
@@ -139,6 +139,10 @@ impl Node {
     }
 
     pub(super) fn send_timeout_now(&mut self, peer: NodeId, io: &mut NodeEffects<'_>) {
+        if self.uses(Variant::AnnouncesResignation) {
+            self.step_down(io);
+            return self.peers().for_each(|to| self.send(to, Body::Resignation { successor: peer }, io));
+        }
         self.leader_state.sent_timeout_now = true;
         let term = if self.has_variant(Variant::TermlessTimeoutNow) { 0 } else { self.term };
         io.send(peer, &Message { term, body: Body::TimeoutNow, ..Message::default() });

@@ -126,6 +126,10 @@ variants! {
     SampledTimer,
     /// A node draws its own election timeouts, and looks at its deadline only when its timer fires.
     OwnTimer,
+    /// The last node is a witness, as in braft, so a leader refuses to transfer to it.
+    Witness,
+    /// A leader hands over by resigning, and tells every follower, as in KRaft.
+    AnnouncesResignation,
 }
 
 /// The sets of variants that are unsafe together.
@@ -146,6 +150,8 @@ const CONFLICTS: &[[Variant; 2]] = {
         [LeaseFromAppends, PriorityTakeover],
         [LeaseFromAppends, TermlessTimeoutNow],
         [LeaseFromAppends, ResumesLeadership],
+        // The leader would take back its resignation.
+        [AnnouncesResignation, ResumesLeadership],
     ]
 };
 

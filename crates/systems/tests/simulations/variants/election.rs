@@ -172,11 +172,33 @@ impl Node {
         granted
     }
 
+    pub(super) fn handle_vote_reply(
+        &mut self,
+        voter: NodeId,
+        granted: bool,
+        sent_at: SendTime,
+        io: &mut NodeEffects<'_>,
+    ) {
+        if self.options.has_vote_deadline && io.clock() > sent_at.clock + self.heartbeat_interval {
+            return;
+        }
+        if granted { self.add_vote(voter) } else { self.add_refusal(voter, io) }
+    }
+
+    pub(super) fn handle_resignation(&mut self, successor: NodeId, io: &mut NodeEffects<'_>) {
+        self.leader = None;
+        self.last_leader_contact = None;
+        self.wake(io);
+        if successor == self.id && self.is_voter(self.id) {
+            self.start_election(true, io);
+        }
+    }
+
     pub(super) fn add_vote(&mut self, voter: NodeId) {
         self.votes_mask |= voter.bit();
     }
 
-    pub(super) fn add_refusal(&mut self, voter: NodeId, io: &mut NodeEffects<'_>) {
+    fn add_refusal(&mut self, voter: NodeId, io: &mut NodeEffects<'_>) {
         self.refusals_mask |= voter.bit();
         if !self.members.has_quorum(!self.refusals_mask) && self.uses(Variant::ConcedesElection) {
             self.step_down(io);
@@ -191,9 +213,10 @@ impl Node {
         {
             self.start_election(false, io);
         }
+        let omitted_votes = if self.options.omits_own_vote { self.id.bit() } else { 0 };
         if self.role == Role::Candidate
             && self.storage.durable_position.0 == self.term
-            && self.members.has_quorum(self.votes_mask)
+            && self.members.has_quorum(self.votes_mask & !omitted_votes)
         {
             self.become_leader(io);
         }

@@ -62,6 +62,9 @@ pub(super) enum Body {
     ReadIndex(Command),
     ReadIndexReply(Command, Index),
     TimeoutNow,
+    Resignation {
+        successor: NodeId,
+    },
 }
 
 impl Message {
@@ -113,6 +116,7 @@ impl Message {
             Body::Propose(_) => custom_kind("Propose"),
             Body::ReadIndex(_) => custom_kind("ReadIndex"),
             Body::ReadIndexReply(..) => custom_kind("ReadIndexReply"),
+            Body::Resignation { .. } => custom_kind("EndQuorumEpoch"),
             Body::TimeoutNow => custom_kind("TimeoutNow"),
         }
     }

@@ -18,6 +18,7 @@ mod node;
 mod replication;
 mod storage;
 mod timers;
+mod timing;
 
 use crate::partial_writes::{last_steps, with_partial_writes};
 use crate::runs::load_scenario;
@@ -230,6 +231,31 @@ fn downtime_of_a_restarted_leader_does_not_count_towards_check_quorum() {
     EXERCISED_VARIANTS.set(0);
     assert_eq!(run_and_describe_failure(plan_with_variants(&scenario, 1, &variants), &variants), None);
     assert_eq!(EXERCISED_VARIANTS.get(), Variant::ResumesLeadership.bit());
+}
+
+#[test]
+fn witness_that_refuses_a_transfer_passes_although_no_other_voter_is_up() {
+    let scenario_json = r#"{ "version": 1, "name": "a", "about": "A test.", "nodes": 3, "run_for": "2s", "timeline": [
+        { "at": "0ms", "do": { "crash": { "node": "n2" } }, "standing": true },
+        { "at": "1ms", "do": { "timeout": { "node": "n1" } } },
+        { "at": "1500ms", "do": { "transfer": { "to": "n3" } } }] }"#;
+    let scenario = Scenario::parse("a.json", scenario_json).unwrap();
+    let variants = [Variant::Witness];
+    for seed in 1..=4 {
+        assert_eq!(run_and_describe_failure(plan_with_variants(&scenario, seed, &variants), &variants), None);
+    }
+}
+
+#[test]
+fn followers_of_a_leader_that_has_announced_its_resignation_may_vote_at_once() {
+    let scenario_json = r#"{ "version": 1, "name": "a", "about": "A test.", "nodes": 5, "run_for": "1500ms",
+        "system": { "whitewater": { "check_quorum": 1, "pre_vote": 1 } },
+        "timeline": [{ "at": "1s", "do": { "transfer": {} } }] }"#;
+    let scenario = Scenario::parse("a.json", scenario_json).unwrap();
+    let variants = [Variant::AnnouncesResignation];
+    for seed in 1..=4 {
+        assert_eq!(run_and_describe_failure(plan_with_variants(&scenario, seed, &variants), &variants), None);
+    }
 }
 
 #[test]

@@ -24,6 +24,10 @@ pub(super) struct VariantSystem {
     /// Whether a snapshot's record writes the rest of the log again, which is safe only if records are
     /// atomic.
     pub(super) rewrites_log: bool,
+    /// A bug that shows only on slow links: a candidate ignores the votes that take more than a heartbeat interval.
+    pub(super) has_vote_deadline: bool,
+    /// A bug that shows only with a bare quorum: a candidate does not count its own vote.
+    pub(super) omits_own_vote: bool,
     pub(super) pre_vote: bool,
     pub(super) check_quorum: bool,
     pub(super) single_server_changes: bool,
@@ -136,6 +140,8 @@ impl System for VariantSystem {
             initial_voter_count: option_value("members") as u32,
             snapshot_every: option_value("snapshot_every"),
             rewrites_log: option_value("rewrites_log") != 0,
+            has_vote_deadline: option_value("vote_deadline") != 0,
+            omits_own_vote: option_value("omits_own_vote") != 0,
             pre_vote: option_value("pre_vote") != 0,
             check_quorum: option_value("check_quorum")
                 + option_value("lease_reads")
@@ -285,11 +291,7 @@ impl Node {
             Body::PreVote(last_entry) => self.handle_pre_vote(from, message, last_entry, io),
             Body::PreVoteReply(true) if self.pre_vote_start_step == Some(sent_at.step) => self.add_vote(from),
             Body::VoteReply(granted) if is_current_term && self.role == Role::Candidate => {
-                if granted {
-                    self.add_vote(from)
-                } else {
-                    self.add_refusal(from, io)
-                }
+                self.handle_vote_reply(from, granted, sent_at, io)
             }
             Body::AppendAccepted { .. } | Body::AppendRejected { .. } | Body::HeartbeatReply => {
                 self.handle_reply(from, message, io)
@@ -307,7 +309,11 @@ impl Node {
                 Variant::TermlessTimeoutNow.record_deviation_if(!is_current_term);
                 self.start_election(true, io);
             }
+            Body::Resignation { successor } if is_current_term && self.leader == Some(from) => {
+                self.handle_resignation(successor, io)
+            }
             Body::PreVoteReply(_)
+            | Body::Resignation { .. }
             | Body::VoteReply(_)
             | Body::CommitNotice(_)
             | Body::Propose(_)
