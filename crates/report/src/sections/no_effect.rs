@@ -137,8 +137,12 @@ pub(crate) fn explain_no_effect(action: &IdleAction, plan: &Plan) -> Option<Stri
 }
 
 fn explain_never_due(place: ActionPlace, plan: &Plan) -> Option<String> {
-    // An entry of the timeline that never runs is a failure, which has its own explanation.
-    let ActionPlace::Chaos(index) = place else { return None };
+    // Outside the suite, an entry of the timeline that never runs is a failure, which has its own explanation.
+    let ActionPlace::Chaos(index) = place else {
+        return plan
+            .is_of_suite()
+            .then(|| "it never ran; change its trigger, or lengthen `run_for`".to_owned());
+    };
     Some(match plan.chaos.get(index)?.condition() {
         None => "it was never due; shorten `every`, or lengthen `run_for`".to_owned(),
         Some(condition) => format!("`{condition}` did not become true in time; change `when` or `after`"),

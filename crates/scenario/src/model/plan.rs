@@ -90,6 +90,12 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// Returns true for a scenario of the built-in suite, which is written for any Raft. Its triggers may not come in some.
+    #[must_use]
+    pub fn is_of_suite(&self) -> bool {
+        self.name.starts_with("suite-")
+    }
+
     /// Returns true if the plan needs the old release.
     #[must_use]
     pub fn has_two_releases(&self) -> bool {

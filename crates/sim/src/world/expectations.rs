@@ -16,7 +16,7 @@ use whitewater_scenario::text::format_duration;
 
 impl<S: System> World<S> {
     /// Evaluates the plan's expectations and two built-in ones: that every timeline action ran (only if
-    /// the run ended normally), and that the cluster recovered. End-of-run (`finally`) expectations are
+    /// the run ended normally, and the scenario is not of the suite), and that the cluster recovered. End-of-run (`finally`) expectations are
     /// skipped if the cluster stalled.
     pub(crate) fn evaluate_expectations(
         &self,
@@ -27,6 +27,11 @@ impl<S: System> World<S> {
         let violated_property = self.violated_safety_property();
         let stall = recovery.stall.as_ref().map(|stall| stall.finding.clone());
         let is_applicable = |expectation: &&WatchedExpectation| match expectation.quantifier {
+            _ if expectation.deadline.as_ref().is_some_and(|deadline| deadline.period().is_none())
+                && self.plan.is_of_suite() =>
+            {
+                false
+            }
             _ if expectation.awaits_settlement() => {
                 stall.is_none()
                     && ended_normally
@@ -64,7 +69,7 @@ impl<S: System> World<S> {
         }
         let unexecuted_actions = self.timeline.describe_actions_not_run(&self.plan);
         // If the run hit a resource limit, report only the limit, not the actions that never ran.
-        if ended_normally && !unexecuted_actions.is_empty() {
+        if ended_normally && !unexecuted_actions.is_empty() && !self.plan.is_of_suite() {
             results.push(ExpectationResult::new(
                 ExpectationKind::TimelineRuns,
                 false,

@@ -11,6 +11,7 @@ use crate::text::format::{format_number, pluralize};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use whitewater_campaign::ActionPlace;
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;
@@ -18,6 +19,7 @@ use whitewater_check::exercised::OptionalCheck;
 use whitewater_check::markers::all_markers;
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::Quantifier;
+use whitewater_sim::NoEffect;
 use whitewater_sim::admin_requests::AdminCounts;
 use whitewater_sim::verdict::ExpectationKind;
 
@@ -323,6 +325,13 @@ impl TestReport {
                 });
             targets
                 .extend(unmet_expectations.map(|expectation| format!("`{expectation}` in {}", subject.name)));
+            let mut idle_actions = summary.effects.iter().flat_map(|effects| &effects.no_effect);
+            if idle_actions.any(|action| {
+                matches!(action.place, ActionPlace::Timeline(_)) && action.reason == NoEffect::NeverDue
+            }) && !subject.requires_faults()
+            {
+                targets.push(format!("the end of the timeline of {}", subject.name));
+            }
         }
         targets
     }
