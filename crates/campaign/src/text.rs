@@ -23,7 +23,7 @@ pub fn pluralize(number: impl Into<u128>, noun: &str) -> String {
     let number = number.into();
     let (stem, ending) = match noun {
         _ if number == 1 => (noun, ""),
-        "entry" => ("entries", ""),
+        _ if noun.ends_with("entry") || noun.ends_with("reply") => (&noun[..noun.len() - 1], "ies"),
         _ => (noun, "s"),
     };
     format!("{} {stem}{ending}", format_number(number))

@@ -143,8 +143,8 @@ pub(crate) fn measure_behind(kind: ExpectationKind) -> Option<Measure> {
     if let ExpectationKind::Percentile(measure) = kind {
         return Some(match measure {
             Measure::Throughput | Measure::Downtime | Measure::LongestOutage => OUTAGES,
-            Measure::UnansweredRequests => Measure::CommitLatency,
-            Measure::LeaderChanges
+            Measure::UnansweredRequests
+            | Measure::LeaderChanges
             | Measure::Terms
             | Measure::MessagesPerRequest
             | Measure::FailedTransfers
@@ -154,6 +154,8 @@ pub(crate) fn measure_behind(kind: ExpectationKind) -> Option<Measure> {
             | Measure::CommitLatency
             | Measure::Unavailability
             | Measure::TransferTime
+            | Measure::ChangeTime
+            | Measure::ApplyLag
             | Measure::CatchUpTime
             | Measure::LinkBytes
             | Measure::LinkQueue => measure,

@@ -110,7 +110,7 @@ impl Priority {
     pub(super) const UNPERSISTED_STATE: Self = Self(130);
     /// A leader sends a snapshot, or one chunk of it, to a follower.
     pub(super) const SNAPSHOT_SENT: Self = Self(130);
-    /// A fault or election in the very step in which an expectation of the scenario failed.
+    /// A fault or election in the very step in which an expectation of the scenario failed, or what slowed its period.
     pub(super) const EVENT_AT_FAILED_EXPECTATION: Self = Self(130);
     /// A leader serves a lease read while clock drift exceeds the bound that the lease assumes.
     pub(super) const LEASE_CLOCK_DRIFT: Self = Self(126);

@@ -182,7 +182,7 @@ fn every_measure_that_a_scenario_accepts_is_listed() {
         Vec::from_iter(list.lines().filter_map(|line| line.split(' ').next())),
         Vec::from_iter(accepted)
     );
-    assert_eq!(list.lines().count(), 17);
+    assert_eq!(list.lines().count(), 19);
 }
 
 #[test]
@@ -385,5 +385,36 @@ fn missed_bound_on_transfers_is_explained_by_the_one_that_missed_it() {
         let fields = format!("{timeline}, {}", bounded(measure, limit));
         let (code, text, _) = run_in(&folder_with("measures-slow-transfer", &fields), "why a.json");
         assert!(code == 3 && unwrapped(&text).contains(line), "{text}");
+    }
+}
+
+#[test]
+fn missed_bound_on_time_is_explained_by_what_the_nodes_did_meanwhile() {
+    let slow_disks = r#"clients: [{ count: 1, every: "100ms", reads: 0, timeout: "10s" }], timeline: [
+        { at: "1s", do: { kill: { node: "leader" } } }, { at: "1s", do: { slow_disk: { node: "all", sync: "1s" } }, for: "1100ms" }]"#;
+    let lost_read = r#"timeline: [{ at: "1s", do: { request: { node: "leader", client: 1, what: { put: 0 } } } },
+        { at: "2s", do: { request: { node: "follower", client: 2, what: { get: 0 } } } }]"#;
+    let restart = r#"clients: [{ count: 1, every: "20ms", reads: 0 }], timeline: [{ at: "1ms", do: { timeout: { node: "n1" } } },
+        { at: "1s", do: { isolate: { node: "n3" } }, for: "100ms" }]"#;
+    let removal = r#"members: 3, timeline: [{ at: "1s", do: { remove: { node: "follower" } } }]"#;
+    for (fields, measure, limit, lines) in [
+        (slow_disks, "longest_outage", "'500ms'", ["waiting for fsyncs", "has meanwhile sent"]),
+        (
+            lost_read,
+            "unanswered_requests",
+            "0",
+            ["a read (c2#1), which is refused and not sent again", "as follower, and refuses it at once"],
+        ),
+        (restart, "apply_lag", "'50ms'", ["n3 lacks an entry", "n1 has meanwhile sent"]),
+        (
+            removal,
+            "change_time",
+            "'1us'",
+            ["1.000s - the slowest membership change begins", "AppendEntries with"],
+        ),
+    ] {
+        let fields = format!("{fields}, {}", bounded(measure, limit));
+        let (code, text, errors) = run_in(&folder_with("measures-meanwhile", &fields), "why a.json");
+        assert!(code == 3 && lines.iter().all(|line| unwrapped(&text).contains(line)), "{text}{errors}");
     }
 }

@@ -33,7 +33,7 @@ pub(crate) struct Change {
     pub(crate) statistic: Statistic,
     pub(crate) before: u64,
     pub(crate) now: u64,
-    /// The seed that has the value `now`, and the command that explains its run.
+    /// A seed that shows the change, and the command that explains its run.
     pub(crate) seed: u64,
     pub(crate) command: String,
 }
@@ -193,8 +193,9 @@ impl BaselineComparison {
         let ceiling = |value| ceiling(statistic.measure, &plan, value);
         let has_risen = is_clearly_higher(&values, before, ceiling);
         if has_risen || is_clearly_higher(before, &values, ceiling) {
+            let (seed, limit) = separate(runs, before, has_risen);
+            let command = subject.why_command(seed, &bound_options(statistic, limit));
             let before = median(before);
-            let command = subject.why_command(seed, &bound_option(statistic, before));
             let changes =
                 if has_risen == statistic.is_low_worse { &mut self.better } else { &mut self.worse };
             changes.push(Change { scenario: subject.name.clone(), statistic, before, now, seed, command });
@@ -255,27 +256,78 @@ fn ceiling(measure: Measure, plan: &Plan, value: u64) -> u64 {
         | Measure::ReplacementTime
         | Measure::CommitLatency
         | Measure::TransferTime
+        | Measure::ChangeTime
+        | Measure::ApplyLag
         | Measure::LinkBytes
         | Measure::LinkQueue => value,
     }
 }
 
-/// The option that makes a run fail if it is worse than `limit`, so that `why` has something to explain.
-fn bound_option(statistic: Statistic, limit: u64) -> String {
+/// Chooses a typical run of a change, and a limit halfway between its value and all recorded ones. The run then passes once the
+/// change is undone, although the baseline does not say which value was that seed's. Both lists are sorted.
+fn separate(runs: &[(u64, u64)], before: &[u64], has_risen: bool) -> (u64, u64) {
+    let is_beyond = |value: u64, other: u64| if has_risen { value > other } else { value < other };
+    let mut runs = runs.to_vec();
+    let mut before = before.to_vec();
+    if !has_risen {
+        runs.reverse();
+        before.reverse();
+    }
+    // An outlier of the baseline may exceed every run, and is then left out.
+    let candidates = before.iter().rev().find_map(|&recorded| {
+        let upper_half = &runs[(runs.len() - 1) / 2..];
+        upper_half.iter().find(|(value, _)| is_beyond(*value, recorded)).map(|run| (*run, recorded))
+    });
+    let ((value, seed), recorded) = candidates.expect("the medians differ");
+    let half = value.abs_diff(recorded) / 2;
+    (seed, if has_risen { recorded + half } else { recorded - half })
+}
+
+/// The options that make a run fail if it is worse than `limit`, so that `why` has something to explain.
+fn bound_options(statistic: Statistic, limit: u64) -> String {
     let Statistic { measure, percent, is_low_worse } = statistic;
-    // One run decides a bound only if that applies to all of its samples.
-    let percent = if is_low_worse { percent } else { 100 };
     let limit = format_short(measure, limit as f64);
     let is_number = matches!(measure.quantity(), Quantity::Count | Quantity::Ratio);
     let limit = if is_number { limit } else { Value::from(limit).to_string() };
     let side = if is_low_worse { "at_least" } else { "at_most" };
     let bound = format!(r#"{{"what":"{}","percent":{percent},"{side}":{limit}}}"#, measure.name());
-    format!("--set {}", shell_quote(&format!(r#"expect=[{{"measured":{bound}}}]"#)))
+    // By default, one run decides a bound only if that applies to all of its samples.
+    let min_runs = if statistic == Statistic::extreme_of(measure) { "" } else { " --set min_runs=1" };
+    format!("--set {}{min_runs}", shell_quote(&format!(r#"expect=[{{"measured":{bound}}}]"#)))
 }
 
 impl Change {
     /// The factor between the medians. One is added to each, so that a count that was 0 does not outrank everything.
     fn size(&self) -> f64 {
         (self.now.max(self.before) as f64 + 1.0) / (self.now.min(self.before) as f64 + 1.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use whitewater_scenario::draws::mix;
+
+    #[test]
+    fn limit_fails_the_chosen_run_and_passes_every_recorded_value_that_some_run_exceeds() {
+        for trial in 0..200 {
+            let sample = |salt, offset: u64| {
+                let mut values =
+                    Vec::from_iter((0..20).map(|seed| offset + mix(trial + salt, seed) % (3 + trial)));
+                values.sort_unstable();
+                values
+            };
+            let low = sample(1_000, 0);
+            let high = sample(2_000, median(&low) + 1);
+            for (before, now, has_risen) in [(&low, &high, true), (&high, &low, false)] {
+                let runs = Vec::from_iter(now.iter().copied().zip(0..));
+                let (seed, limit) = separate(&runs, before, has_risen);
+                let is_beyond =
+                    |value: u64, other: u64| if has_risen { value > other } else { value < other };
+                assert!(is_beyond(now[seed as usize], limit), "{before:?} {now:?} {limit}");
+                let mut exceeded = before.iter().filter(|old| now.iter().any(|new| is_beyond(*new, **old)));
+                assert!(exceeded.all(|old| !is_beyond(*old, limit)), "{before:?} {now:?} {limit}");
+            }
+        }
     }
 }

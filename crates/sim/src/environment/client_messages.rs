@@ -191,7 +191,7 @@ impl Environment {
         } else if self.clients.backs_off(session) {
             self.arm_client_timer(command);
         } else if self.metrics.is_collecting() && !self.clients.is_workload(session) {
-            self.metrics.on_final_refusal(session);
+            self.metrics.on_final_refusal(session, self.now);
         }
     }
 

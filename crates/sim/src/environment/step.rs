@@ -282,6 +282,7 @@ impl Environment {
             .stored_entry_count
             .saturating_add(observation.last_index)
             .saturating_sub(old_observation.last_index);
+        self.metrics.on_state(node, observation.last_applied, self.now);
         let detail = RecordDetail { term: observation.term, ..RecordDetail::default() };
         let role_or_term_changed =
             old_observation.role != observation.role || old_observation.term != observation.term;

@@ -1,5 +1,6 @@
 //! Collects a run's measures. That does not affect the run, and ends when the recovery check begins.
 
+mod apply_lag;
 pub(crate) mod bounds;
 mod leadership;
 mod outages;
@@ -9,6 +10,7 @@ pub(crate) use leadership::Delivery;
 
 use crate::net::network::Network;
 use crate::record::request_outcomes::AdminRequestLog;
+use apply_lag::ApplyLag;
 use leadership::{LeadershipTracker, Stop};
 use outages::OutageTracker;
 use std::collections::BTreeMap;
@@ -16,7 +18,7 @@ use std::ops::Range;
 use transfers::TransferMeasures;
 use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::Role;
-use whitewater_check::types::{At, Nanos, NodeId, Term};
+use whitewater_check::types::{At, Index, Nanos, NodeId, Term};
 use whitewater_scenario::measure::{
     Histogram, Measure, MeasureBound, MeasureDetails, Measurements, Quantity, RunValue, Statistic,
     track_bound,
@@ -32,6 +34,9 @@ pub(crate) struct RunMetrics {
     leadership: LeadershipTracker,
     throughput: Option<u64>,
     transfers: TransferMeasures,
+    /// The period of each membership change.
+    changes: Vec<Range<Nanos>>,
+    apply_lag: ApplyLag,
     message_count: u64,
     /// The values of the requested measures that need `capacity`.
     pub capacity_histograms: BTreeMap<Measure, Histogram>,
@@ -44,6 +49,9 @@ impl RunMetrics {
         self.outages.reset(plan.outage_threshold, &plan.clients);
         self.leadership.reset(plan);
         self.throughput = None;
+        // This measure keeps the time of every commit, so not even a trace collects it unrequested.
+        let has_apply_lag = requested_measures(plan).any(|measure| measure == Measure::ApplyLag);
+        self.apply_lag.reset(if has_apply_lag { plan.nodes } else { 0 }, self.leadership.members.all_nodes());
         for MeasureBound { measure, bound, .. } in plan.bounds() {
             if let Some(durations) = self.durations_mut(measure) {
                 track_bound(&mut durations.histogram, bound);
@@ -77,8 +85,17 @@ impl RunMetrics {
         self.outages.blocked_at.get_or_insert(now);
     }
 
-    pub(crate) fn on_config_committed(&mut self, members: Membership) {
+    pub(crate) fn on_config_committed(&mut self, members: Membership, now: Nanos) {
         self.leadership.members = members;
+        self.apply_lag.on_members(members.all_nodes(), now);
+    }
+
+    /// Records that a node's state has changed.
+    #[inline(always)]
+    pub(crate) fn on_state(&mut self, node: NodeId, last_applied: Index, now: Nanos) {
+        if self.apply_lag.is_measuring() {
+            self.apply_lag.on_state(node, last_applied, now);
+        }
     }
 
     /// Records that a node's role or term has changed.
@@ -94,6 +111,7 @@ impl RunMetrics {
     pub(crate) fn on_crash(&mut self, node: NodeId, now: Nanos) {
         if self.is_collecting {
             self.leadership.on_stop(node, now, Stop::Crash);
+            self.apply_lag.on_crash(node);
         }
     }
 
@@ -132,8 +150,8 @@ impl RunMetrics {
     }
 
     /// Records that a scripted request was refused and is not sent again. Call it only while collecting.
-    pub(crate) fn on_final_refusal(&mut self, session: u32) {
-        self.outages.on_final_refusal(session);
+    pub(crate) fn on_final_refusal(&mut self, session: u32, now: Nanos) {
+        self.outages.on_final_refusal(session, now);
     }
 
     pub(crate) fn on_abandoned(&mut self, session: u32, now: Nanos) {
@@ -149,6 +167,9 @@ impl RunMetrics {
             self.outages.finish(now);
             self.throughput = Some(self.outages.answers_per_second(now));
             self.transfers = TransferMeasures::new(admin_requests, self.leadership.timeouts.1, now);
+            let changes = admin_requests.membership_changes.iter();
+            self.changes = changes.filter_map(|request| request.period(now)).collect();
+            self.apply_lag.finish(now);
             self.message_count = network.sent_count();
         }
     }
@@ -158,16 +179,19 @@ impl RunMetrics {
         self.outages.periods.as_deref().unwrap_or_default()
     }
 
-    /// The period of each measure's longest sample, and of the first transfer that failed.
+    /// The period of each measure's longest sample, of the longest wait that was in vain, and of the first transfer that failed.
     pub(crate) fn longest_periods(&self) -> BTreeMap<Measure, Range<Nanos>> {
-        let slowest_transfer = self.transfers.periods.iter().max_by_key(|period| period.end - period.start);
+        let length = |period: &&Range<Nanos>| period.end - period.start;
         let periods = [
             (Measure::ElectionTime, self.leadership.elections.longest.as_ref()),
             (Measure::FailoverTime, self.leadership.failovers.longest.as_ref()),
             (Measure::ReplacementTime, self.leadership.replacements.longest.as_ref()),
             (Measure::CommitLatency, self.outages.latencies.longest.as_ref()),
-            (Measure::Unavailability, self.outages.outages.longest.as_ref()),
-            (Measure::TransferTime, slowest_transfer),
+            (Measure::Unavailability, Some(&self.outages.longest_outage).filter(|outage| !outage.is_empty())),
+            (Measure::UnansweredRequests, self.outages.unanswered.longest.as_ref()),
+            (Measure::TransferTime, self.transfers.periods.iter().max_by_key(length)),
+            (Measure::ChangeTime, self.changes.iter().max_by_key(length)),
+            (Measure::ApplyLag, self.apply_lag.lags.longest.as_ref()),
             (Measure::FailedTransfers, self.transfers.first_failure.as_ref()),
         ];
         periods.into_iter().filter_map(|(measure, period)| Some((measure, period?.clone()))).collect()
@@ -181,6 +205,7 @@ impl RunMetrics {
             (Measure::ReplacementTime, &mut self.leadership.replacements),
             (Measure::CommitLatency, &mut self.outages.latencies),
             (Measure::Unavailability, &mut self.outages.outages),
+            (Measure::ApplyLag, &mut self.apply_lag.lags),
         ];
         all.into_iter().find(|(other, _)| *other == measure).map(|(_, durations)| durations)
     }
@@ -204,11 +229,14 @@ impl RunMetrics {
             Measure::Downtime => {
                 of_value(outages.had_requests.then(|| outages.outages.histogram.sum() as u64))
             }
-            Measure::LongestOutage => of_value(outages.had_requests.then_some(outages.longest_outage)),
+            Measure::LongestOutage => {
+                let Range { start, end } = outages.longest_outage;
+                of_value(outages.had_requests.then_some(end - start))
+            }
             Measure::LeaderChanges => of_value(Some(leadership.leader_changes)),
             Measure::Terms => of_value(Some(leadership.terms)),
             Measure::UnansweredRequests => {
-                of_value((outages.request_count > 0).then_some(outages.unanswered_count))
+                of_value((outages.request_count > 0).then_some(outages.unanswered.histogram.count()))
             }
             Measure::MessagesPerRequest => {
                 of_value((self.message_count * Quantity::RATIO_SCALE).checked_div(outages.request_count))
@@ -223,6 +251,10 @@ impl RunMetrics {
             Measure::TransferTime => {
                 of_values(&mut transfers.periods.iter().map(|period| period.end - period.start))
             }
+            Measure::ChangeTime => {
+                of_values(&mut self.changes.iter().map(|period| period.end - period.start))
+            }
+            Measure::ApplyLag => self.apply_lag.lags.histogram.clone(),
             Measure::CatchUpTime | Measure::LinkBytes | Measure::LinkQueue => {
                 self.capacity_histograms.get(&measure)?.clone()
             }

@@ -87,7 +87,8 @@ pub(crate) struct OutageTracker {
     pub outages: Durations,
     /// The same outages, if the run keeps its trace or outline.
     pub periods: Option<Vec<Range<Nanos>>>,
-    pub longest_outage: Nanos,
+    /// It may be below the threshold.
+    pub longest_outage: Range<Nanos>,
     /// When the start-up ended.
     pub measured_from: Option<Nanos>,
     /// When faults first left no quorum during the start-up.
@@ -95,8 +96,8 @@ pub(crate) struct OutageTracker {
     pub had_requests: bool,
     /// All requests, scripted ones and those of the start-up included.
     pub request_count: u64,
-    /// The requests that had no result within their client's timeout.
-    pub unanswered_count: u64,
+    /// The waits of the requests that had no result within their client's timeout.
+    pub unanswered: Durations,
     /// How many requests that were first sent after the start-up have been answered.
     answer_count: u64,
     /// Whether an outage above the threshold was cut off by the end of the run.
@@ -128,6 +129,7 @@ impl OutageTracker {
             timeouts: std::mem::take(&mut self.timeouts),
             latencies: self.latencies.take_cleared(),
             outages: self.outages.take_cleared(),
+            unanswered: self.unanswered.take_cleared(),
             waits: std::mem::take(&mut self.waits),
             abandoned: std::mem::take(&mut self.abandoned),
             ..Self::default()
@@ -216,7 +218,7 @@ impl OutageTracker {
         if let Some(start) = self.end_wait(session) {
             self.latencies.add(start..now);
             if now - start > self.timeout_of(group) {
-                self.unanswered_count += 1;
+                self.unanswered.add(start..now);
             }
             // A scripted request overtakes nothing: no further ones follow it to show when the next outage begins.
             if group.is_some() {
@@ -249,9 +251,9 @@ impl OutageTracker {
     }
 
     /// Records that a scripted request was refused, which has no latency and will never have a result.
-    pub(super) fn on_final_refusal(&mut self, session: u32) {
-        if self.end_wait(session).is_some() {
-            self.unanswered_count += 1;
+    pub(super) fn on_final_refusal(&mut self, session: u32, now: Nanos) {
+        if let Some(start) = self.end_wait(session) {
+            self.unanswered.add(start..now);
         }
     }
 
@@ -284,13 +286,15 @@ impl OutageTracker {
     fn count_abandoned(&mut self, group: usize, now: Nanos) {
         for start in self.abandoned[group].drain(..) {
             self.latencies.add(start..now);
-            self.unanswered_count += 1;
+            self.unanswered.add(start..now);
         }
     }
 
     fn end_outage(&mut self, now: Nanos) {
         if let Some(start) = self.outage_start {
-            self.longest_outage = self.longest_outage.max(now - start);
+            if now - start > self.longest_outage.end - self.longest_outage.start {
+                self.longest_outage = start..now;
+            }
             if now - start > self.threshold {
                 self.outages.add(start..now);
                 if let Some(periods) = &mut self.periods {
@@ -321,7 +325,7 @@ impl OutageTracker {
             let Some(start) = wait.counts_from else { continue };
             self.latencies.add(start..now);
             if now - start > self.timeout_of(wait.group) {
-                self.unanswered_count += 1;
+                self.unanswered.add(start..now);
             }
         }
         for group in 0..self.abandoned.len() {

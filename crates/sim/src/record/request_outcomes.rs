@@ -3,6 +3,7 @@
 
 use crate::action_reports::{DiskReplacementWait, Origin};
 use crate::record::admin_requests::AdminCounts;
+use std::ops::Range;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Nanos, NodeId, Term};
 use whitewater_scenario::plan::MembershipChange;
@@ -65,8 +66,18 @@ pub(crate) struct MembershipChangeRequest {
     pub nodes_yet_to_refuse: u64,
     /// Whether every node that received the request's first attempt has refused the request.
     pub refused: bool,
-    /// Whether the membership change has taken effect in a committed configuration that is not joint.
-    pub completed: bool,
+    pub requested_at: Nanos,
+    /// When the membership change took effect in a committed configuration that is not joint.
+    pub completed_at: Option<Nanos>,
+}
+
+impl MembershipChangeRequest {
+    /// The time that the change has taken so far. `None` if it was in effect already, or was refused for good.
+    pub(crate) fn period(&self, now: Nanos) -> Option<Range<Nanos>> {
+        let is_pending = self.retries_until_commit || !self.refused;
+        let end = self.completed_at.or(is_pending.then_some(now))?;
+        (end > self.requested_at).then_some(self.requested_at..end)
+    }
 }
 
 /// The progress of a `replace_disk` action, which removes a node, wipes its disk and adds the node
@@ -244,14 +255,16 @@ impl AdminRequestLog {
     /// Records a newly committed configuration, and marks the membership changes and disk replacements
     /// that the configuration completes.
     #[cold]
-    pub(crate) fn on_config_committed(&mut self, members: Membership) {
+    pub(crate) fn on_config_committed(&mut self, members: Membership, now: Nanos) {
         for request in &mut self.membership_changes[self.completed_prefix_len..] {
-            request.completed |= request.change.apply_to(members) == members;
+            if request.change.apply_to(members) == members {
+                request.completed_at.get_or_insert(now);
+            }
         }
         // Skip the completed prefix next time, so that long runs do not rescan every change.
         self.completed_prefix_len += self.membership_changes[self.completed_prefix_len..]
             .iter()
-            .take_while(|request| request.completed)
+            .take_while(|request| request.completed_at.is_some())
             .count();
         for replacement in self
             .disk_replacements
@@ -273,7 +286,7 @@ impl AdminRequestLog {
             // A request that is sent only once may be superseded by a later one, so it counts only if it is
             // last.
             let needs_retry =
-                !request.completed && (request.retries_until_commit || newer_request_count == 0);
+                request.completed_at.is_none() && (request.retries_until_commit || newer_request_count == 0);
             (needs_retry && request.last_leader_term >= Some(min_term) && !self.has_probed_membership_change)
                 .then_some(request)
         })

@@ -133,7 +133,8 @@ impl<S: System> World<S> {
             retries_until_commit: is_retried,
             origin: Origin::OtherAction,
             last_leader_term: None,
-            completed: is_in_effect,
+            requested_at: self.environment.now,
+            completed_at: is_in_effect.then_some(self.environment.now),
             nodes_yet_to_refuse: 0,
             refused: false,
         });
@@ -332,7 +333,8 @@ impl<S: System> World<S> {
         self.restart_with_empty_disk(node);
         self.admin_requests.disk_replacements[replacement_index].stage = DiskReplacementWait::Rejoin;
         // A node that was not a member need not rejoin, so its replacement may already be complete.
-        self.admin_requests.on_config_committed(self.membership.committed_configs.members());
+        self.admin_requests
+            .on_config_committed(self.membership.committed_configs.members(), self.environment.now);
         if !self.admin_requests.disk_replacements[replacement_index].completed {
             self.request_change_from_leader(rejoin, None);
         }

@@ -636,9 +636,10 @@ impl<S: System> World<S> {
                 &observation,
                 &environment.processes,
             ) {
-                self.admin_requests.on_config_committed(self.membership.committed_configs.members());
-                environment.metrics.on_config_committed(self.membership.committed_configs.members());
-                environment.lost_state.on_config_committed(self.membership.committed_configs.members());
+                let members = self.membership.committed_configs.members();
+                self.admin_requests.on_config_committed(members, at.time);
+                environment.metrics.on_config_committed(members, at.time);
+                environment.lost_state.on_config_committed(members);
                 self.note_committed_configs(at);
                 self.continue_disk_replacements();
             }

@@ -11,7 +11,9 @@ use whitewater_sim::run::Runner;
 use whitewater_systems::SYSTEMS;
 
 /// Every file asks for these: those that need no `capacity`.
-const MEASURES: [&str; 14] = [
+const MEASURES: [&str; 16] = [
+    "apply_lag",
+    "change_time",
     "terms",
     "unanswered_requests",
     "messages_per_request",

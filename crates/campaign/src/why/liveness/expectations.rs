@@ -3,26 +3,33 @@
 //!
 //! An expectation is not a Raft rule, so these explanation lines blame no step.
 
-use crate::recording::ConditionHistory;
+use crate::recording::indexed_trace::{begins_step, is_sent};
 use crate::recording::window::measure_behind;
+use crate::recording::{ConditionHistory, Recording};
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{format_admin_request, format_log_end, format_millis, format_ordinal};
 use crate::why::liveness::outage::{describe_interference, describe_node_fault, describe_outage};
-use crate::why::liveness::traffic::{describe_traffic, is_about_traffic};
+use crate::why::liveness::slow_request::SlowRequest;
+use crate::why::liveness::traffic::{describe_activity, describe_traffic, is_about_traffic};
 use crate::why::network::describe_partition;
 use crate::why::priority::Priority;
 use crate::why::window::{has_start, is_at_edge};
+use std::cmp::Reverse;
 use std::ops::Range;
-use whitewater_check::observe::Role;
-use whitewater_check::types::Nanos;
+use whitewater_check::observe::{Kind, Role};
+use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::Quantifier;
+use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::decoded::{LinkState, TraceEvent};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 use whitewater_sim::verdict::ExpectationKind;
 
 /// The maximum number of faults and elections that an explanation shows for one range of the trace.
 const MAX_SHOWN_EVENTS: usize = 8;
+
+/// The maximum number of nodes whose activity an explanation sums up.
+const MAX_ACTIVE_NODES: usize = 3;
 
 /// A range of the trace, as `(start position, end position)`.
 type TraceRange = (usize, usize);
@@ -49,7 +56,8 @@ impl Explainer<'_> {
                 self.show_run_overview();
             }
             // A window has only a part of the messages.
-            if matches!(kind, ExpectationKind::Percentile(measure) if is_about_traffic(measure))
+            if let ExpectationKind::Percentile(measure) | ExpectationKind::CapacityBound(measure) = kind
+                && is_about_traffic(measure)
                 && self.recording.omitted.is_none()
             {
                 let end_pos = self.measurement_end_pos();
@@ -186,7 +194,12 @@ impl Explainer<'_> {
         let recording = self.recording;
         let Some(period) = recording.periods.longest.get(&measure) else { return false };
         let length = format_millis(period.end - period.start);
-        self.show_period(period, || match measure {
+        let is_of_clients =
+            matches!(measure, Measure::Unavailability | Measure::CommitLatency | Measure::UnansweredRequests);
+        let request = SlowRequest::during(recording, period).filter(|_| is_of_clients);
+        let name = request.as_ref().map(|request| format!(", {}", request.describe(self.verdict)));
+        let name = name.unwrap_or_default();
+        let is_shown = self.show_period(period, || match measure {
             Measure::Unavailability | Measure::Throughput => {
                 format!(
                     "from here on, a client waits and no write is acknowledged for {length}: {}",
@@ -194,9 +207,23 @@ impl Explainer<'_> {
                 )
             }
             Measure::CommitLatency => format!(
-                "a client sends the slowest request, and waits {length}: {}",
+                "a client sends the slowest request{name}, and waits {length}: {}",
                 describe_outage(recording, period)
             ),
+            Measure::UnansweredRequests
+                if request.as_ref().is_some_and(SlowRequest::was_refused_for_good) =>
+            {
+                format!("a client sends a request{name}, which is refused and not sent again")
+            }
+            Measure::UnansweredRequests => format!(
+                "a client sends a request that gets no result in time{name}, and waits {length}: {}",
+                describe_outage(recording, period)
+            ),
+            Measure::ApplyLag => {
+                let node = last_to_apply(recording, period.end);
+                format!("from here on, {node} lacks an entry that another node has applied, for {length}")
+            }
+            Measure::ChangeTime => format!("the slowest membership change begins here, and takes {length}"),
             Measure::ElectionTime | Measure::FailoverTime | Measure::ReplacementTime => {
                 format!("the longest wait for a new leader begins here, and takes {length}")
             }
@@ -205,7 +232,6 @@ impl Explainer<'_> {
             | Measure::LongestOutage
             | Measure::LeaderChanges
             | Measure::Terms
-            | Measure::UnansweredRequests
             | Measure::MessagesPerRequest
             | Measure::TransferTime
             | Measure::CatchUpTime
@@ -213,7 +239,40 @@ impl Explainer<'_> {
             | Measure::LinkQueue => {
                 format!("the longest {} begins here, and is {length}", measure.name().replace('_', " "))
             }
-        })
+        });
+        if is_shown {
+            if let Some((pos, text)) = request.and_then(|request| request.describe_last_arrival()) {
+                self.add_line(Priority::EVENT_AT_FAILED_EXPECTATION, pos, "", text);
+            }
+            self.show_activity(period);
+        }
+        is_shown
+    }
+
+    /// Sums up what the busiest nodes did in a period, and shows its snapshots.
+    fn show_activity(&mut self, period: &Range<Nanos>) {
+        let records = self.recording.trace().records();
+        let start = records.partition_point(|record| record.time < period.start);
+        let during = &records[start..records.partition_point(|record| record.time < period.end)];
+        let is_snapshot =
+            |record: &Record| is_sent(record) && record.what.message() == Some(Kind::InstallSnapshot);
+        if let Some(offset) = during.iter().position(is_snapshot) {
+            let Record { node, peer, .. } = during[offset];
+            let text = format!("{node} begins to send {peer} a snapshot");
+            self.add_line(Priority::CLUSTER_STATE, start + offset, "", text);
+        }
+        if let Some(offset) = during.iter().rposition(|record| record.what == RecordKind::WroteSnapshot) {
+            let text = format!("{} writes a snapshot at index {}", during[offset].node, during[offset].a);
+            self.add_line(Priority::CLUSTER_STATE, start + offset, "", text);
+        }
+        let mut nodes = Vec::from_iter(self.node_ids());
+        nodes.sort_by_cached_key(|node| Reverse(during.iter().filter(|record| record.node == *node).count()));
+        for node in nodes.into_iter().take(MAX_ACTIVE_NODES) {
+            let last_step = during.iter().rposition(|record| record.node == node && begins_step(record.what));
+            if let Some((offset, text)) = last_step.zip(describe_activity(self.fields, during, node)) {
+                self.add_line(Priority::CLUSTER_STATE, start + offset, "", text);
+            }
+        }
     }
 
     /// Shows what happened in a period, below a line that describes it. Returns false if its start is not recorded.
@@ -236,10 +295,10 @@ impl Explainer<'_> {
                     .or_else(|| describe_interference(fault, self.recording.nodes()))
                 {
                     let text = format!("since {}, {text}", format_millis(fault.start));
-                    self.add_line(Priority::EVENT_IN_FAILING_PERIOD, range.0, "", text);
+                    self.add_line(Priority::EVENT_AT_FAILED_EXPECTATION, range.0, "", text);
                 }
             } else if let Some(text) = describe_interference(fault, self.recording.nodes()) {
-                self.add_line(Priority::EVENT_IN_FAILING_PERIOD, pos, "", text);
+                self.add_line(Priority::EVENT_AT_FAILED_EXPECTATION, pos, "", text);
             }
         }
         true
@@ -347,4 +406,14 @@ impl Explainer<'_> {
             }
         }
     }
+}
+
+/// The running member that has applied least just before `time`.
+fn last_to_apply(recording: &Recording, time: Nanos) -> NodeId {
+    let frame = recording.frames().partition_point(|frame| frame.time < time).saturating_sub(1);
+    let state = |node: &NodeId| recording.state(*node, frame);
+    let newest =
+        recording.node_ids().max_by_key(|node| state(node).last_applied).expect("a cluster has a node");
+    let members = nodes_in_mask(state(&newest).members.all_nodes());
+    members.filter(|node| state(node).up).min_by_key(|node| state(node).last_applied).unwrap_or(newest)
 }

@@ -16,7 +16,8 @@
 //! | the crashes that the simulator causes after fault injection ends | `recovery_phase` |
 //! | an unmet expectation | `expectations` |
 //! | where the time of an outage went | `outage`, `obstacles` |
-//! | which messages were sent | `traffic` |
+//! | the request that waited, and what its node did with it | `slow_request` |
+//! | which messages were sent, and what each node did | `traffic` |
 
 mod capacity;
 mod chain;
@@ -35,6 +36,7 @@ mod rejections;
 mod removed_node;
 mod slow_nodes;
 mod slow_progress;
+mod slow_request;
 mod stalled_cluster;
 mod stuck_requests;
 mod traffic;

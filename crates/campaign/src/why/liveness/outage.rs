@@ -12,7 +12,7 @@ use std::ops::Range;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::{Direction, Interference};
-use whitewater_scenario::text::format_rate;
+use whitewater_scenario::text::{format_rate, nodes_in_mask};
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 use whitewater_sim::{FaultEffect, FaultPeriod};
@@ -28,8 +28,12 @@ enum Wait {
     Loss,
     /// A leader reaches a quorum, which therefore starts no election, but does not hear from one.
     DeafLeader(Obstacle),
+    /// The leader, or a node that every quorum needs, does nothing until its fsync ends.
+    Fsync,
     /// No leader has such a quorum, and no election has begun since one had.
     Timeout,
+    /// The same, but the leader is only paused, and may return first.
+    PausedLeader,
     PreVotes,
     FailedElections,
     WonElection,
@@ -64,6 +68,32 @@ struct Cluster {
     last_asked: Option<NodeId>,
 }
 
+/// The blocking fsyncs, which begin and end within steps, and so between the frames.
+struct Fsyncs {
+    /// When a node begins or ceases to wait, latest first.
+    changes: Vec<(Nanos, NodeId, bool)>,
+    waiting_nodes: u64,
+}
+
+impl Fsyncs {
+    fn new(records: &[Record]) -> Self {
+        let change =
+            |record: &Record| {
+                matches!(record.what, RecordKind::Syncing | RecordKind::Synced | RecordKind::Crashed)
+                    .then_some((record.time, record.node, record.what == RecordKind::Syncing))
+            };
+        Self { changes: records.iter().rev().filter_map(change).collect(), waiting_nodes: 0 }
+    }
+
+    /// Returns the time of the next change.
+    fn advance_to(&mut self, now: Nanos) -> Nanos {
+        while let Some((_, node, is_waiting)) = self.changes.pop_if(|(time, ..)| *time <= now) {
+            self.waiting_nodes = self.waiting_nodes & !node.bit() | if is_waiting { node.bit() } else { 0 };
+        }
+        self.changes.last().map_or(Nanos::MAX, |(time, ..)| *time)
+    }
+}
+
 impl Cluster {
     #[expect(clippy::wildcard_enum_match_arm, reason = "other records change nothing here")]
     fn apply(&mut self, recording: &Recording, pos: usize, record: &Record) {
@@ -96,10 +126,10 @@ impl Cluster {
     fn wait_at(&self, recording: &Recording, frame: FrameIndex) -> Option<Wait> {
         let kind_of = |wait: Option<Wait>| wait.map(|wait| discriminant(&wait));
         let mut cause = Obstacle::Cut;
-        let mut wait = self.wait_with(cause, recording, frame);
+        let mut wait = self.wait_with(cause, 0, recording, frame);
         let others = [Obstacle::Dropped, Obstacle::Held, Obstacle::Retransmission, Obstacle::Loss];
         for obstacle in others.into_iter().filter(|obstacle| self.obstacles.may_have(*obstacle)) {
-            let worse = self.wait_with(obstacle, recording, frame);
+            let worse = self.wait_with(obstacle, 0, recording, frame);
             if kind_of(worse) != kind_of(wait) {
                 cause = obstacle;
                 wait = worse;
@@ -112,9 +142,38 @@ impl Cluster {
         }
     }
 
-    /// The wait if only the obstacles up to `last` counted.
-    fn wait_with(&self, last: Obstacle, recording: &Recording, frame: FrameIndex) -> Option<Wait> {
-        let Obstacles { paused_nodes, stalled_disks, .. } = self.obstacles;
+    fn has_paused_leader(&self, recording: &Recording, frame: FrameIndex) -> bool {
+        let state = |node| recording.state(node, frame);
+        nodes_in_mask(self.obstacles.paused_nodes).any(|node| {
+            state(node).role == Role::Leader
+                && recording.node_ids().all(|other| state(other).term <= state(node).term)
+        })
+    }
+
+    /// Returns true if the nodes that wait for an fsync hold up what the cluster would otherwise be doing.
+    fn awaits_fsync(
+        &self,
+        wait: Option<Wait>,
+        waiting_nodes: u64,
+        recording: &Recording,
+        frame: FrameIndex,
+    ) -> bool {
+        waiting_nodes != 0
+            && matches!(wait, None | Some(Wait::Commit | Wait::Answer | Wait::Client))
+            && self.wait_with(Obstacle::Held, waiting_nodes, recording, frame).map(|wait| discriminant(&wait))
+                != wait.map(|wait| discriminant(&wait))
+    }
+
+    /// The wait if only the obstacles up to `last` counted, and `busy_nodes` were paused.
+    fn wait_with(
+        &self,
+        last: Obstacle,
+        busy_nodes: u64,
+        recording: &Recording,
+        frame: FrameIndex,
+    ) -> Option<Wait> {
+        let paused_nodes = self.obstacles.paused_nodes | busy_nodes;
+        let stalled_disks = self.obstacles.stalled_disks;
         let is_down = |link| self.obstacles.on(link).is_some_and(|obstacle| obstacle <= last);
         let states = recording.node_ids().map(|node| (node, recording.state(node, frame)));
         let running =
@@ -166,6 +225,7 @@ fn split_outage(recording: &Recording, period: &Range<Nanos>) -> (BTreeMap<Wait,
     let is_leader = |record: &&Record| record.what == RecordKind::Became(Role::Leader);
     let won_terms = BTreeSet::from_iter(records.iter().filter(is_leader).map(|record| record.term));
     let mut cluster = Cluster::default();
+    let mut fsyncs = Fsyncs::new(records);
     let mut election = Wait::Timeout;
     let mut failed_terms = BTreeSet::new();
     let (mut times, mut next_pos) = (BTreeMap::<Wait, Nanos>::new(), 0);
@@ -200,8 +260,12 @@ fn split_outage(recording: &Recording, period: &Range<Nanos>) -> (BTreeMap<Wait,
                 None | Some(Wait::Loss) => failed_terms.append(&mut new_failed_terms),
                 Some(_) => election = Wait::Timeout,
             }
-            let until = cluster.obstacles.next_change_at().min(end);
-            *times.entry(wait.unwrap_or(election)).or_default() += until - time;
+            let until = cluster.obstacles.next_change_at().min(fsyncs.advance_to(time)).min(end);
+            let awaits_fsync = cluster.awaits_fsync(wait, fsyncs.waiting_nodes, recording, frame);
+            let wait = if awaits_fsync { Wait::Fsync } else { wait.unwrap_or(election) };
+            let awaits_paused_leader = wait == Wait::Timeout && cluster.has_paused_leader(recording, frame);
+            let wait = if awaits_paused_leader { Wait::PausedLeader } else { wait };
+            *times.entry(wait).or_default() += until - time;
             time = until;
             if time == end {
                 break;
@@ -230,7 +294,9 @@ pub(super) fn describe_outage(recording: &Recording, period: &Range<Nanos>) -> S
             Wait::DeafLeader(obstacle) => {
                 format!("{time} with a leader that gets no replies from a quorum{}", cause(obstacle))
             }
+            Wait::Fsync => format!("{time} waiting for fsyncs"),
             Wait::Timeout => format!("{time} waiting for an election timeout"),
+            Wait::PausedLeader => format!("{time} waiting for a paused leader or an election timeout"),
             Wait::PreVotes => format!("{time} in pre-votes"),
             Wait::FailedElections => format!("{time} in {}", pluralize(failed_count, "failed election")),
             Wait::WonElection => format!("{time} electing a leader"),

@@ -40,6 +40,7 @@ pub(crate) const BASELINE_SCENARIOS: &[SuiteScenario] = &[
         .requiring(FeatureRequirement::Action("transfer"))
         .preferring("follower_reads"),
     scenario!("diverged-follower", 300),
+    scenario!("compacted-log", 350),
     scenario!("shrinking-quorum", 300).requiring(NEEDS_MEMBERSHIP_CHANGES),
     scenario!("learner-transfer", 300).requiring(NEEDS_MEMBERSHIP_CHANGES),
 ];

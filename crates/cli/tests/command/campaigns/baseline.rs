@@ -103,6 +103,46 @@ fn every_kind_of_worse_measure_fails_with_a_command_that_explains_it() {
 }
 
 #[test]
+fn slowdown_is_explained_by_commands_that_pass_once_it_is_undone() {
+    for (scenario, option, measure, explanation) in [
+        ("baseline-diverged-follower", "snapshot_every = 5", "link_bytes_max", "InstallSnapshot"),
+        ("baseline-stale-follower", "entries_per_append = 1", "messages_per_request", "AppendEntries with"),
+    ] {
+        let folder = temp_dir_with("baseline-undone", &[("whitewater.toml", PROJECT)]);
+        expect(0, &folder, &format!("test -k {scenario} --record-baseline"));
+        fs::write(folder.join("whitewater.toml"), format!("{PROJECT}options.{option}\n")).unwrap();
+        let (_, json, errors) = run_in(&folder, &format!("test -k {scenario} --format json"));
+        let report: Value = serde_json::from_str(&json).expect(&errors);
+        let changes = report["result"]["baseline"]["worse"].as_array().unwrap();
+        let change = changes.iter().find(|change| change["measure"] == measure).expect(&json);
+        let text = unwrapped(&expect(3, &folder, change["why"].as_str().unwrap()));
+        assert!(text.contains(explanation), "{text}");
+        for (project, code) in [(None, 3), (Some(PROJECT), 0)] {
+            if let Some(text) = project {
+                fs::write(folder.join("whitewater.toml"), text).unwrap();
+            }
+            for change in changes {
+                expect(code, &folder, change["why"].as_str().unwrap());
+            }
+        }
+    }
+}
+
+#[test]
+fn scenario_of_the_suite_does_not_fail_because_its_trigger_never_comes() {
+    let folder = temp_dir_with("baseline-no-trigger", &[("whitewater.toml", PROJECT)]);
+    for scenario in ["baseline-bare-quorum", "lost-log"] {
+        expect(0, &folder, &format!("run suite/{scenario} --seeds 3 --set election_timeout=9s-10s"));
+    }
+    let text =
+        expect(0, &folder, "test -k baseline-bare-quorum --set election_timeout=9s-10s --record-baseline -v");
+    assert!(unwrapped(&text).contains("the end of the timeline of suite/baseline-bare-quorum"), "{text}");
+    // What the user writes must still happen.
+    let timeline = r#"--set 'timeline=[{"when":"term > 99","do":"heal"}]'"#;
+    assert!(expect(3, &folder, &format!("run suite/baseline-bare-quorum {timeline}")).contains("never ran"));
+}
+
+#[test]
 fn throughput_that_may_differ_only_by_its_rounding_is_no_regression() {
     let scenario = r#"{ version: 1, name: "mine", nodes: 3, run_for: "8s", clients: [{ count: 1, every: "400ms" }], measure: ["throughput"] }"#;
     let folder = temp_dir_with(

@@ -81,6 +81,10 @@ declare_measures! {
         "Answered requests per second after the start-up, rounded down; one value per run.";
     TransferTime = "transfer_time", Time, Samples,
         "Time from the request for a leadership transfer until it elects its target.";
+    ChangeTime = "change_time", Time, Samples,
+        "Time from the request for a membership change until its final configuration is committed.";
+    ApplyLag = "apply_lag", Time, Samples,
+        "Time from when any node has applied an entry until a running member applies it, or from that member's later start.";
     CatchUpTime = "catch_up_time", Time, Capacity,
         "Periods in which a running member is more than a max election timeout behind. Needs `capacity`.";
     LinkBytes = "link_bytes", Size, Capacity,

@@ -247,7 +247,9 @@ impl<S: System> World<S> {
     fn is_request_complete(&self, kind: RequestKind, request_index: usize) -> bool {
         match kind {
             RequestKind::DiskReplacement => self.admin_requests.disk_replacements[request_index].completed,
-            RequestKind::MembershipChange => self.admin_requests.membership_changes[request_index].completed,
+            RequestKind::MembershipChange => {
+                self.admin_requests.membership_changes[request_index].completed_at.is_some()
+            }
             RequestKind::LeadershipTransfer => {
                 let transfer = &self.admin_requests.transfers[request_index];
                 let outcome = transfer.outcome(self.plan.timing.election_timeout_max, self.environment.now);
