@@ -355,6 +355,15 @@ impl Observe for Server {
 impl Server {
     fn receive(&mut self, message: &Message) {
         if self.ignores(message) {
+            let raft = &mut self.node.raft;
+            // The node has still heard from its leader, as the library would have noted first.
+            if message.msg_type == MessageType::MsgSnapshot
+                && message.term == raft.term
+                && raft.state == StateRole::Follower
+            {
+                raft.election_elapsed = 0;
+                raft.leader_id = message.from;
+            }
             return;
         }
         if let Some(flow_control) = &mut self.flow_control {

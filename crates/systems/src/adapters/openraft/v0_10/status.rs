@@ -17,7 +17,8 @@ pub(super) fn read(raft: &Raft, io: &NodeIo, _: &Executor) -> NodeStatus {
         role: to_role(metrics.state),
         // The metrics show a vote only once every earlier write is durable.
         term: io.state.borrow().vote.map_or(0, |vote| to_sim_term(&vote.leader_id)),
-        commit_index: to_sim_index(metrics.local_committed),
+        // They also lag while the core waits for a full channel, although the state machine goes on.
+        commit_index: to_sim_index(metrics.local_committed.max(io.state.borrow().commit)),
         members: to_sim_members(metrics.membership_config.membership()),
     }
 }
