@@ -3,6 +3,8 @@
 //! The usual run excuses the stage, and notes that the excuse needs a control. `run::repeats` then runs the seed again. That
 //! run is the same until the timeout. There it removes the one thing that the excuse blames, and repeats the stage. It removes
 //! another only if the stage times out with another excuse.
+//!
+//! A probe that a standing fault keeps from running gets a control run too, which ends that fault first.
 
 use crate::recovery::controls::{Controls, Relief, Reliefs};
 use crate::recovery::stage::RecoveryStage;
@@ -15,10 +17,21 @@ use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::text::format_duration;
 
+/// What a control run does for the sake of its probes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ProbeControl {
+    /// What has excused a probe. A probe cannot be repeated, so that is removed before the first one.
+    before_probes: Reliefs,
+    /// Whether it ends the standing faults that keep a probe from running.
+    unblocks_probes: bool,
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct ControlRun {
     /// The run that must confirm the doubtful excuses of this one.
-    pub(crate) needed: Option<CheckVariant>,
+    pub(super) needed: Option<ProbeControl>,
+    /// Whether this run has left out a probe that a control run could make.
+    has_blocked_probe: bool,
     /// In a control run: all that it has removed.
     provided: Reliefs,
     /// The last of those, and when.
@@ -118,9 +131,9 @@ impl Recovery {
             }
             return;
         };
-        let is_control = matches!(self.variant, CheckVariant::Control { .. });
+        let is_control = matches!(self.variant, CheckVariant::Control(_));
         if relief.is_some() && !is_control {
-            self.control.needed.get_or_insert(CheckVariant::Control { before_probes: Reliefs::default() });
+            self.control.needed.get_or_insert_default();
         }
         match relief.filter(|_| is_control) {
             Some(relief) => self.repeat_stage_with(cluster, relief),
@@ -145,24 +158,51 @@ impl Recovery {
             return;
         };
         if let Some(relief) = relief.filter(|relief| Relief::OF_TIMING.contains(relief)) {
-            let before_probes = self.reliefs_before_probes();
-            assert!(!before_probes.contains(relief), "{relief:?} was provided before this probe");
-            self.control.needed = Some(CheckVariant::Control { before_probes: before_probes.with(relief) });
+            let mut next = self.probe_control();
+            assert!(!next.before_probes.contains(relief), "{relief:?} was provided before this probe");
+            next.before_probes = next.before_probes.with(relief);
+            self.control.needed = Some(next);
         }
         self.outcome = Some(RecoveryOutcome::Impossible);
         self.excuse.get_or_insert(reason);
     }
 
-    fn reliefs_before_probes(&self) -> Reliefs {
+    /// The repetition that this run needs. Excuses come first, so that their controls remove nothing else.
+    pub(crate) fn needed_control(&self) -> Option<CheckVariant> {
+        let unblocking = ProbeControl { unblocks_probes: true, ..self.probe_control() };
+        self.control
+            .needed
+            .or(self.control.has_blocked_probe.then_some(unblocking))
+            .map(CheckVariant::Control)
+    }
+
+    fn probe_control(&self) -> ProbeControl {
         match self.variant {
-            CheckVariant::Control { before_probes } => before_probes,
-            CheckVariant::Usual | CheckVariant::StartsWithAllNodes => Reliefs::default(),
+            CheckVariant::Control(control) => control,
+            CheckVariant::Usual | CheckVariant::StartsWithAllNodes => ProbeControl::default(),
         }
+    }
+
+    /// Handles a probe that cannot run. Returns true if this control run has ended a fault for it, and repeats the stage.
+    pub(super) fn unblock_probe(&mut self, cluster: &mut dyn Controls) -> bool {
+        let view = &cluster.view();
+        let faults = [Relief::Drifts, Relief::Duplicates, Relief::Delays, Relief::Filters];
+        let Some(relief) = faults.into_iter().find(|relief| self.control.can_provide(view, *relief)) else {
+            return false;
+        };
+        if !self.probe_control().unblocks_probes {
+            self.control.has_blocked_probe = true;
+            return false;
+        }
+        // The nodes that the fault has held back must catch up before a probe can rely on them.
+        self.repeat_stage_with(cluster, relief);
+        true
     }
 
     pub(super) fn prepare_probe(&mut self, cluster: &mut dyn Controls) {
         for relief in Relief::OF_TIMING {
-            if self.reliefs_before_probes().contains(relief) && !self.control.provided.contains(relief) {
+            if self.probe_control().before_probes.contains(relief) && !self.control.provided.contains(relief)
+            {
                 self.relieve(cluster, relief);
             }
         }

@@ -51,8 +51,8 @@ use crate::monitors::lag::Suspects;
 use crate::node::selection::pick_random_nodes;
 use crate::recovery::allowances::{Allowance, NO_FAILOVER_REASON, may_be_lost_to_sleepers};
 use crate::recovery::capacity::CapacityCheck;
-use crate::recovery::control_run::ControlRun;
-use crate::recovery::controls::{Controls, Milestone, Reliefs};
+use crate::recovery::control_run::{ControlRun, ProbeControl};
+use crate::recovery::controls::{Controls, Milestone};
 use crate::recovery::convergence::{NoOpStreakStart, no_op_streak_start};
 use crate::recovery::passive_stages::PassiveStageState;
 use crate::recovery::probes::LivenessProbeState;
@@ -78,10 +78,7 @@ pub(crate) enum CheckVariant {
     /// It keeps no node down before its first write, so that it cannot decide the scenario's expectations.
     StartsWithAllNodes,
     /// It ends bad timing or message filters instead of accepting them as an excuse; see `control_run`.
-    Control {
-        /// What has excused a probe. A probe cannot be repeated, so that is removed before the first one.
-        before_probes: Reliefs,
-    },
+    Control(ProbeControl),
 }
 
 /// The state of the recovery check.
@@ -90,7 +87,7 @@ pub(crate) struct Recovery {
     variant: CheckVariant,
     /// The stall of a capsule. It had no excuse when it was saved, and so gets none now.
     saved_stall: Option<Finding>,
-    pub(crate) control: ControlRun,
+    control: ControlRun,
     /// The highest durable term of any node when the recovery phase began.
     highest_term_at_start: Term,
     /// The write that the simulator sent to test liveness, which must complete. `None` before the

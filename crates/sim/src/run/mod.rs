@@ -445,7 +445,7 @@ impl<S: System> Simulation<S> {
         };
         self.open_questions = OpenQuestions {
             expectations: world.unsettled_expectations(),
-            control: driver.recovery.as_ref().and_then(|recovery| recovery.control.needed),
+            control: driver.recovery.as_ref().and_then(|recovery| recovery.needed_control()),
         };
         let excuse = driver.recovery.as_ref().and_then(|recovery| recovery.excuse.clone());
         let recovery =

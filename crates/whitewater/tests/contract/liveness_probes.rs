@@ -273,21 +273,22 @@ fn failed_leadership_transfer_must_succeed_when_retried_after_faults_end() {
         |verdict: Verdict| verdict.trace.iter().filter_map(AdminEvent::from_record).count();
     assert_eq!(admin_event_count(assert_recovers("", &[ISOLATE_N2, TRANSFER_TO_N2])), 2);
     assert_eq!(admin_event_count(assert_recovers("", &[&TRANSFER_TO_N2.replace("350ms", "950ms")])), 1);
+}
+
+#[test]
+fn request_that_a_standing_filter_may_block_is_retried_in_a_control_run() {
     let drop_timeout_now = r#"{ "at": "0s", "do": { "drop": { "kind": "TimeoutNow" } }, "standing": true }"#;
-    assert_eq!(admin_event_count(assert_recovers("loses-requests", &[drop_timeout_now, TRANSFER_TO_N2])), 1);
+    for (request, stall_kind) in
+        [(TRANSFER_TO_N2, Stall::Transfer), (READ_FROM_N2, Stall::Read), (DEMOTE_N2, Stall::Change)]
+    {
+        let verdict = run_primary_backup("loses-requests", &[drop_timeout_now, request], "");
+        assert_stalls(&verdict, stall_kind, "this control run ended them");
+    }
 }
 
 #[test]
 fn verdict_reports_an_unfinished_request_that_could_not_be_retried() {
     let drop_timeout_now = r#"{ "at": "0s", "do": { "drop": { "kind": "TimeoutNow" } }, "standing": true }"#;
-    for (request, stall_kind) in
-        [(TRANSFER_TO_N2, Stall::Transfer), (READ_FROM_N2, Stall::Read), (DEMOTE_N2, Stall::Change)]
-    {
-        assert_eq!(
-            assert_recovers("loses-requests", &[drop_timeout_now, request]).omitted_probe(),
-            Some(stall_kind.title())
-        );
-    }
     let slow_network_json = r#""network": { "latency": "40ms" },"#;
     assert_eq!(
         run_primary_backup("loses-requests", &[TRANSFER_TO_N2], slow_network_json).omitted_probe(),

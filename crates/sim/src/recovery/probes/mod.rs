@@ -90,7 +90,7 @@ impl LivenessProbeState {
 }
 
 impl Recovery {
-    /// Starts the next liveness probe. Returns false if no probe is needed.
+    /// Starts the next liveness probe, or prepares for it. Returns false if no probe is needed.
     ///
     /// Before the last recovery stage, only requests from the current term are retried. Those must be
     /// retried early, because stage 4 crashes the leader and would hide a leader that is stuck.
@@ -143,6 +143,9 @@ impl Recovery {
             probe = probe.or_else(|| self.start_catch_up_probe(cluster).map(LivenessProbe::CatchUp));
         }
         let Some(probe) = probe else {
+            if self.may_need_blocked_probe(cluster, leader, term) && self.unblock_probe(cluster) {
+                return true;
+            }
             // Record any unfinished request that could not be retried, so that the user sees it was not checked.
             if is_last_stage && let Some(stall_kind) = self.unfinished_request_kind(&cluster.view(), term) {
                 self.probes.record_skipped_probe(stall_kind);
@@ -163,6 +166,21 @@ impl Recovery {
         self.probes.active_probe = Some((probe, new_probe_attempts(view, leader)));
         self.poll_probe_after(cluster, 0);
         true
+    }
+
+    /// Returns true if a lasting fault limits the probes, and the run has left something for one of them to decide.
+    fn may_need_blocked_probe(&self, cluster: &dyn Controls, leader: NodeId, term: Term) -> bool {
+        let view = &cluster.view();
+        let is_blocked = self.allows(view, Allowance::BlockedRequests(leader));
+        if !is_blocked && view.nodes_available_to(leader) == view.available_nodes() {
+            return false;
+        }
+        let leader_state = &view.environment.observations[leader.slot()];
+        let has_suspect_leader =
+            view.environment.clients.request_tracker.open_request_count(leader, leader_state) > 0
+                || cluster.resignations().count > 0
+                || self.probes.suspects.reader.is_some();
+        is_blocked && has_suspect_leader || self.unfinished_request_kind(view, term).is_some()
     }
 
     /// Returns the kind of a read, transfer or membership change that is unfinished but cannot be retried.
@@ -231,6 +249,7 @@ impl Recovery {
             ProbeStatus::Finished => self.repeat_stage(cluster),
             ProbeStatus::Failed { kind, node, request, message, cause } => {
                 let at = At { node, ..attempts.start };
+                let message = message + &self.control.describe_failure().unwrap_or_default();
                 let finding = Finding::of_stalled_request(kind, request, at, message);
                 if !matches!(probe, LivenessProbe::Burst(_) | LivenessProbe::CatchUp(_))
                     && self.has_lost_probed_leader(view, &attempts)

@@ -122,6 +122,9 @@ impl Node {
     }
 
     pub(super) fn start_leader_transfer(&mut self, to: NodeId, io: &mut NodeEffects<'_>) {
+        if self.options.ignores_transfers {
+            return;
+        }
         if !self.can_transfer_to(to) || to.0 + 1 == self.node_count && self.uses(Variant::Witness) {
             return io.transferred(to, Transferred::Refused);
         }

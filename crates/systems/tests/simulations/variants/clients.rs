@@ -22,6 +22,7 @@ impl Node {
     pub(super) fn handle_request(&mut self, command: Command, read_only: bool, io: &mut NodeEffects<'_>) {
         self.wake(io);
         match self.leader {
+            _ if read_only && self.is_leader() && self.options.drops_reads => {}
             _ if read_only && self.can_serve_reads() => self.start_read(self.id, command, io),
             _ if self.accepts_entries() => {
                 self.pending_commands.insert(command);

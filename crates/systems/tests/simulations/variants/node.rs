@@ -28,6 +28,9 @@ pub(super) struct VariantSystem {
     pub(super) has_vote_deadline: bool,
     /// A bug that shows only with a bare quorum: a candidate does not count its own vote.
     pub(super) omits_own_vote: bool,
+    /// Two bugs that only a probe finds, because the cluster still completes writes.
+    pub(super) drops_reads: bool,
+    pub(super) ignores_transfers: bool,
     pub(super) pre_vote: bool,
     pub(super) check_quorum: bool,
     pub(super) single_server_changes: bool,
@@ -142,6 +145,8 @@ impl System for VariantSystem {
             rewrites_log: option_value("rewrites_log") != 0,
             has_vote_deadline: option_value("vote_deadline") != 0,
             omits_own_vote: option_value("omits_own_vote") != 0,
+            drops_reads: option_value("drops_reads") != 0,
+            ignores_transfers: option_value("ignores_transfers") != 0,
             pre_vote: option_value("pre_vote") != 0,
             check_quorum: option_value("check_quorum")
                 + option_value("lease_reads")

@@ -202,3 +202,25 @@ fn harmless_fault_excuses_no_stall() {
     assert!(results.values().flatten().count() >= results.len() / 5, "too few runs stall");
     assert_no_findings(results.into_iter().map(|(number, finding)| (number, finding.flatten())));
 }
+
+#[test]
+fn harmless_fault_hides_no_request_that_never_completes() {
+    let results = judge_all(100, |number| {
+        let mut dice = Dice(number);
+        let bug = dice.pick(&["drops_reads", "ignores_transfers"]);
+        let filter = json!({ "drop": { "kind": "request_vote", "from": dice.node(5) } });
+        let timing_fault = harmless_fault(&mut dice);
+        let fault = dice.pick(&[filter, timing_fault.clone(), timing_fault]);
+        let mut file = json!({
+            "version": 1, "name": "probe", "nodes": 5, "run_for": "2s", "system": { "whitewater": { bug: 1, "pre_vote": 1 } },
+            "clients": [{ "count": 2, "every": "50ms" }],
+            "timeline": [{ "at": "1500ms", "do": { "transfer": { "to": "follower" } } }],
+        });
+        run(&file, number)?.stalled?;
+        file["timeline"].as_array_mut().expect("it has a timeline").push(standing("1980ms", fault));
+        let verdict = run(&file, number).expect("the plan is supported");
+        Some(verdict.stalled.is_none().then(|| format!("the run passes\n{file}")))
+    });
+    assert!(results.values().flatten().count() >= results.len() / 2, "too few runs stall");
+    assert_no_findings(results.into_iter().map(|(number, finding)| (number, finding.flatten())));
+}
