@@ -405,7 +405,7 @@ fn missed_bound_on_time_is_explained_by_what_the_nodes_did_meanwhile() {
             "0",
             ["a read (c2#1), which is refused and not sent again", "as follower, and refuses it at once"],
         ),
-        (restart, "apply_lag", "'50ms'", ["n3 lacks an entry", "n1 has meanwhile sent"]),
+        (restart, "apply_lag", "'50ms'", ["n3 has not applied an entry", "n1 has meanwhile sent"]),
         (
             removal,
             "change_time",
@@ -416,5 +416,31 @@ fn missed_bound_on_time_is_explained_by_what_the_nodes_did_meanwhile() {
         let fields = format!("{fields}, {}", bounded(measure, limit));
         let (code, text, errors) = run_in(&folder_with("measures-meanwhile", &fields), "why a.json");
         assert!(code == 3 && lines.iter().all(|line| unwrapped(&text).contains(line)), "{text}{errors}");
+    }
+}
+
+#[test]
+fn lags_and_changes_count_for_as_long_as_they_really_last() {
+    let isolation =
+        r#"{ at: "1ms", do: { timeout: { node: "n1" } } }, { at: "1s", do: { isolate: { node: "n3" } } }"#;
+    let then = |action: &str| format!(r#"{isolation}, {{ at: "2s", do: {{ {action}: {{ node: "n3" }} }} }}"#);
+    let reversal =
+        r#"{ at: "1s", do: { add: { node: "n4" } } }, { at: "1001ms", do: { remove: { node: "n4" } } }"#;
+    let refusal = r#"{ at: "1s", do: { add: { node: "n4", ask: "follower" } } }, { at: "7s", do: { add: { node: "n4" } } }"#;
+    for (timeline, measure, percent, exit_code) in [
+        (isolation, "apply_lag", 90, 3),
+        (&then("crash"), "apply_lag", 100, 3),
+        (&then("remove"), "apply_lag", 100, 3),
+        (reversal, "change_time", 100, 3),
+        (refusal, "change_time", 100, 0),
+    ] {
+        let file = format!(
+            r#"{{ version: 1, name: "a", nodes: 4, members: 3, run_for: "8s", network: {{ latency: "5ms" }},
+            clients: [{{ count: 2, every: "50ms" }}], timeline: [{timeline}],
+            expect: [{{ measured: {{ what: "{measure}", percent: {percent}, at_most: "200ms" }} }}] }}"#
+        );
+        let (code, text, errors) =
+            run_in(&temp_dir_with("measures-lags", &[("a.json", &file)]), "run a.json --seed 1");
+        assert_eq!(code, exit_code, "{timeline}: {text}{errors}");
     }
 }

@@ -1,6 +1,7 @@
 //! Measures how long members take to apply what another node has applied, in steady state and after a restart.
 //!
-//! Each step that advances a member gives one sample, for the oldest entry that it was lacking.
+//! Each entry gives one sample for each member but the first to apply it. A member that crashes, leaves or stays behind
+//! counts with the time that it has taken.
 
 use super::outages::Durations;
 use whitewater_check::types::{Index, Nanos, NodeId};
@@ -36,15 +37,20 @@ impl ApplyLag {
         !self.nodes.is_empty()
     }
 
-    pub(super) fn on_crash(&mut self, node: NodeId) {
+    pub(super) fn on_crash(&mut self, node: NodeId, now: Nanos) {
         if self.is_measuring() {
+            self.add_samples(node, Index::MAX, now);
             self.nodes[node.slot()] = None;
         }
     }
 
     pub(super) fn on_members(&mut self, members: u64, now: Nanos) {
-        for (node, progress) in (0..).map(NodeId).zip(&mut self.nodes) {
-            if let Some(progress) = progress.as_mut().filter(|_| self.members & node.bit() == 0) {
+        for node in (0..).map(NodeId).take(self.nodes.len()) {
+            if members & node.bit() == 0 {
+                self.add_samples(node, Index::MAX, now);
+            } else if self.members & node.bit() == 0
+                && let Some(progress) = &mut self.nodes[node.slot()]
+            {
                 progress.since = now;
             }
         }
@@ -55,7 +61,7 @@ impl ApplyLag {
     pub(super) fn on_state(&mut self, node: NodeId, last_applied: Index, now: Nanos) {
         let progress = *self.nodes[node.slot()].get_or_insert(Progress { last_applied, since: now });
         if last_applied > progress.last_applied {
-            self.add_sample(node, now);
+            self.add_samples(node, last_applied, now);
         }
         self.nodes[node.slot()] = Some(Progress { last_applied, ..progress });
         if last_applied > self.rises.last().map_or(0, |(index, _)| *index) {
@@ -63,21 +69,28 @@ impl ApplyLag {
         }
     }
 
-    /// Adds the time for which `node` has lacked its next entry, if it is a running member and some node has applied that.
-    fn add_sample(&mut self, node: NodeId, now: Nanos) {
+    /// If `node` is a running member, adds its lag for each further entry up to `last_index` that some node has applied.
+    fn add_samples(&mut self, node: NodeId, last_index: Index, now: Nanos) {
         let Some(progress) = self.nodes[node.slot()].filter(|_| self.members & node.bit() != 0) else {
             return;
         };
         let next_rise = self.rises.partition_point(|(index, _)| *index <= progress.last_applied);
-        if let Some((_, time)) = self.rises.get(next_rise) {
-            self.lags.add(progress.since.max(*time)..now);
+        let mut counted = progress.last_applied;
+        for &(index, time) in &self.rises[next_rise..] {
+            for _ in counted..index.min(last_index) {
+                self.lags.add(progress.since.max(time)..now);
+            }
+            counted = index;
+            if counted >= last_index {
+                break;
+            }
         }
     }
 
     /// Counts each member that is still behind with the time that it has taken.
     pub(super) fn finish(&mut self, now: Nanos) {
         for node in 0..self.nodes.len() {
-            self.add_sample(NodeId(node as u8), now);
+            self.add_samples(NodeId(node as u8), Index::MAX, now);
         }
         self.nodes.clear();
     }
@@ -98,7 +111,7 @@ mod tests {
             }
             match last_applied {
                 Some(index) => lag.on_state(NodeId(node), index, time),
-                None => lag.on_crash(NodeId(node)),
+                None => lag.on_crash(NodeId(node), time),
             }
         }
         lag.finish(1_000);
@@ -106,8 +119,8 @@ mod tests {
     }
 
     #[test]
-    fn lag_counts_from_the_first_application_of_the_oldest_missing_entry() {
-        assert_eq!(samples(&[(10, 0, Some(1)), (20, 0, Some(2)), (35, 1, Some(2))]), (1, Some(10..35)));
+    fn lag_counts_from_the_first_application_of_each_entry() {
+        assert_eq!(samples(&[(10, 0, Some(1)), (20, 0, Some(3)), (35, 1, Some(3))]), (3, Some(10..35)));
     }
 
     #[test]
@@ -115,12 +128,13 @@ mod tests {
         let while_down = [(5, 1, None), (10, 0, Some(9))];
         assert_eq!(samples(&while_down), (0, None));
         let restart = [(100, 1, Some(2)), (130, 1, Some(5)), (140, 1, Some(9))];
-        assert_eq!(samples(&[&while_down[..], &restart].concat()), (2, Some(100..140)));
-        assert_eq!(samples(&[&while_down[..], &[(520, 2, Some(9))]].concat()), (1, Some(500..520)));
+        assert_eq!(samples(&[&while_down[..], &restart].concat()), (7, Some(100..140)));
+        assert_eq!(samples(&[&while_down[..], &[(520, 2, Some(9))]].concat()), (9, Some(500..520)));
     }
 
     #[test]
-    fn member_that_stays_behind_counts_until_the_end() {
-        assert_eq!(samples(&[(10, 0, Some(1))]), (1, Some(10..1_000)));
+    fn member_that_stays_behind_counts_until_it_stops() {
+        assert_eq!(samples(&[(10, 0, Some(4))]), (4, Some(10..1_000)));
+        assert_eq!(samples(&[(10, 0, Some(4)), (300, 1, None)]), (4, Some(10..300)));
     }
 }

@@ -111,7 +111,7 @@ impl RunMetrics {
     pub(crate) fn on_crash(&mut self, node: NodeId, now: Nanos) {
         if self.is_collecting {
             self.leadership.on_stop(node, now, Stop::Crash);
-            self.apply_lag.on_crash(node);
+            self.apply_lag.on_crash(node, now);
         }
     }
 

@@ -74,9 +74,9 @@ pub(crate) struct MembershipChangeRequest {
 impl MembershipChangeRequest {
     /// The time that the change has taken so far. `None` if it was in effect already, or was refused for good.
     pub(crate) fn period(&self, now: Nanos) -> Option<Range<Nanos>> {
-        let is_pending = self.retries_until_commit || !self.refused;
-        let end = self.completed_at.or(is_pending.then_some(now))?;
-        (end > self.requested_at).then_some(self.requested_at..end)
+        let is_abandoned = self.refused && !self.retries_until_commit;
+        let end = self.completed_at.unwrap_or(now);
+        (!is_abandoned && end > self.requested_at).then_some(self.requested_at..end)
     }
 }
 
@@ -256,6 +256,14 @@ impl AdminRequestLog {
     /// that the configuration completes.
     #[cold]
     pub(crate) fn on_config_committed(&mut self, members: Membership, now: Nanos) {
+        // A change that reverses an uncommitted one is in effect at first, and has its work to do once that one commits.
+        for pending in &self.pending_changes {
+            let request = &mut self.membership_changes[pending.change_id as usize];
+            if request.completed_at == Some(request.requested_at) && !pending.is_reflected_in(Some(members)) {
+                request.completed_at = None;
+                self.completed_prefix_len = self.completed_prefix_len.min(pending.change_id as usize);
+            }
+        }
         for request in &mut self.membership_changes[self.completed_prefix_len..] {
             if request.change.apply_to(members) == members {
                 request.completed_at.get_or_insert(now);

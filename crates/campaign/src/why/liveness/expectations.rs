@@ -221,7 +221,7 @@ impl Explainer<'_> {
             ),
             Measure::ApplyLag => {
                 let node = last_to_apply(recording, period.end);
-                format!("from here on, {node} lacks an entry that another node has applied, for {length}")
+                format!("from here on, {node} has not applied an entry that another node has, for {length}")
             }
             Measure::ChangeTime => format!("the slowest membership change begins here, and takes {length}"),
             Measure::ElectionTime | Measure::FailoverTime | Measure::ReplacementTime => {

@@ -82,9 +82,9 @@ declare_measures! {
     TransferTime = "transfer_time", Time, Samples,
         "Time from the request for a leadership transfer until it elects its target.";
     ChangeTime = "change_time", Time, Samples,
-        "Time from the request for a membership change until its final configuration is committed.";
+        "Time from the request for a membership change until its final configuration is committed, including the waits before retries.";
     ApplyLag = "apply_lag", Time, Samples,
-        "Time from when any node has applied an entry until a running member applies it, or from that member's later start.";
+        "Time from when an entry is first applied until another member applies it; one value per entry and member. Only the time in which that member runs counts.";
     CatchUpTime = "catch_up_time", Time, Capacity,
         "Periods in which a running member is more than a max election timeout behind. Needs `capacity`.";
     LinkBytes = "link_bytes", Size, Capacity,
