@@ -62,7 +62,9 @@ def fuzz(whitewater: Path, mode: str) -> tuple[bool, bool, Any]:
         return Path(folder, "interleaved").exists(), TIMEOUT_NOTE in done.stderr, json.loads(done.stdout)
 
 
-def fuzz_edited(whitewater: Path, edits: dict[str, str], *arguments: str) -> tuple[Any, list[str]]:
+def fuzz_edited(
+    whitewater: Path, edits: dict[str, str], *arguments: str, subcommand: str = "fuzz"
+) -> tuple[Any, list[str]]:
     """Returns the report and the shrunk capsules of a campaign on a copy of `raft.py`."""
     source = (HERE / "raft.py").read_text(encoding="utf-8")
     for old, new in edits.items():
@@ -72,7 +74,7 @@ def fuzz_edited(whitewater: Path, edits: dict[str, str], *arguments: str) -> tup
         Path(folder, "raft.py").write_text(source, encoding="utf-8")
         shutil.copy(HERE / "whitewater.py", folder)
         common = ["--format", "json", "-q", "--program", f'"{sys.executable}" raft.py']
-        command = [str(whitewater), "fuzz", "--no-shrink", *common, *arguments]
+        command = [str(whitewater), subcommand, "--no-shrink", *common, *arguments]
         done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
         assert TIMEOUT_NOTE not in done.stderr, done.stderr
         report = json.loads(done.stdout)
@@ -103,6 +105,11 @@ def check_client(whitewater: Path) -> None:
     assert fuzz_edited(whitewater, shared | alone, "campaign/small", "--seeds", "4", "-j1")[0]["exit"] == 0
     assert fuzz_edited(whitewater, shared, "campaign/small", "--seeds", "4", "-j1")[0]["exit"] == NONDETERMINISTIC
     print("ok   state that slots share is reported as nondeterminism")
+
+    by_process = {"import Any": "import Any\nimport os", "(self.heartbeat)": "(self.heartbeat - os.getpid() % 999)"}
+    report = fuzz_edited(whitewater, by_process, "-k", "calm", "--budget", "1", "-j1", subcommand="test")[0]
+    assert report["exit"] == NONDETERMINISTIC, report["result"]
+    print("ok   a difference between processes is reported as nondeterminism")
 
 
 def main(whitewater: Path) -> None:

@@ -26,6 +26,9 @@ pub trait Session {
     ///
     /// If the system has failed. All tasks have then ended, without valid results, and no more can be started.
     fn wait(&mut self) -> Result<usize, SessionFailure>;
+
+    /// Ends the process that the tasks have used, so that the next task starts a new one. No task may be in progress.
+    fn end_process(&mut self);
 }
 
 /// Why a session has ended.

@@ -90,19 +90,23 @@ pub(crate) fn expectation_labels(kind: ExpectationKind) -> Vec<&'static str> {
 /// that names the stuck operation.
 #[must_use]
 pub fn trail(trace: &[Record], finding: &Finding) -> Vec<&'static str> {
-    use Property::{AcknowledgedMeansKept, FreshReads, Linearizability, LogOrder, Progress, StepsDownInTime};
-    if finding.property == Progress {
+    if finding.property == Property::Progress {
         return STALL_LABELS
             .into_iter()
             .filter(|(stall, _)| finding.stall() == Some(*stall))
             .map(|(_, label)| label)
             .collect();
     }
-    let is_not_tied_to_step = matches!(
-        finding.property,
-        AcknowledgedMeansKept | FreshReads | Linearizability | LogOrder | StepsDownInTime
-    );
-    if is_not_tied_to_step { Vec::new() } else { cause_labels_of_step(trace, finding.at.step) }
+    if needs_trace(finding.property) { cause_labels_of_step(trace, finding.at.step) } else { Vec::new() }
+}
+
+/// Returns true if a violation of `property` is tied to one step, whose causes are its trail.
+pub(crate) fn needs_trace(property: Property) -> bool {
+    use Property::{AcknowledgedMeansKept, FreshReads, Linearizability, LogOrder, Progress, StepsDownInTime};
+    !matches!(
+        property,
+        AcknowledgedMeansKept | FreshReads | Linearizability | LogOrder | Progress | StepsDownInTime
+    )
 }
 
 fn cause_labels_of_step(trace: &[Record], step: u32) -> Vec<&'static str> {

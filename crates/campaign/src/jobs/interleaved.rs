@@ -53,6 +53,14 @@ impl<K, T: 'static> InterleavedRuns<K, T> {
         }
     }
 
+    /// Makes later runs use another process than the earlier ones. None may be in progress.
+    pub(crate) fn use_new_process(&mut self) {
+        assert_eq!(self.running_count(), 0, "a run cannot move to another process");
+        if let Some(session) = &mut self.session {
+            session.end_process();
+        }
+    }
+
     /// Returns true if another run can be started.
     pub(crate) fn can_start_run(&self) -> bool {
         self.session.is_some() && self.run_slots.iter().any(|run_slot| run_slot.run_id.is_none())

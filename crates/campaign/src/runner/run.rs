@@ -120,7 +120,7 @@ fn run_batches(
     on_wait: &mut dyn FnMut(Nanos, Nanos),
 ) -> (Vec<Summary>, CauseCounts) {
     let cause_log = CauseLog::default();
-    let seed_queue = Mutex::new(SeedQueue::new(batches.iter().map(|batch| batch.seeds), Shard::WHOLE));
+    let seed_queue = Mutex::new(SeedQueue::new(batches.iter().map(|batch| (batch.seeds, 1)), Shard::WHOLE));
     let take =
         if matches!(order, RunOrder::ByBatch) { SeedQueue::take_in_scenario_order } else { SeedQueue::take };
     let next_seed = || take(&mut lock_ignoring_poison(&seed_queue));

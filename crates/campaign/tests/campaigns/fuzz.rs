@@ -79,7 +79,15 @@ fn new_job(seeds: &str, runner: RunnerFactory) -> Job {
     let scenario = Scenario::parse("made-up.json", &text).expect("it is a scenario");
     let file = format!("{seeds}.json");
     let seeds = seeds.parse().expect("it is a range");
-    Job { scenario, file, seeds, overrides: Overrides::default(), runner, schema: None }
+    Job {
+        scenario,
+        file,
+        seeds,
+        overrides: Overrides::default(),
+        runner,
+        schema: None,
+        estimated_steps: None,
+    }
 }
 
 fn fuzz_options(threads: usize, shard: &str) -> FuzzOptions {
@@ -254,6 +262,31 @@ fn determinism_check_repeats_first_run_and_one_percent_of_others() {
     let (long_campaign_results, _) = run_fuzz(&["1000..3000"], 2, "1/1");
     let repeated_runs = long_campaign_results.summaries[0].repeated;
     assert!((10..=40).contains(&repeated_runs), "{repeated_runs} of 2,001 is not about one of a hundred");
+}
+
+#[test]
+fn first_seeds_of_a_budgeted_campaign_are_repeated_after_its_last_run_and_after_a_resumption() {
+    let jobs = Vec::from_iter(
+        ["1..5", "20..20"]
+            .map(|seeds| Job { estimated_steps: Some(10), ..new_job(seeds, MOCK_RUNNER_FACTORY) }),
+    );
+    let start = |threads, finished| {
+        let listener = Arc::new(MemoryCapsuleStore::default());
+        let campaign = Fuzz::resume(jobs.clone(), fuzz_options(threads, "1/1"), listener, finished);
+        while !campaign.is_finished() {
+            thread::park_timeout(Duration::from_secs(60));
+        }
+        campaign
+    };
+    let counts = |results: Results| {
+        Vec::from_iter(results.summaries.iter().map(|summary| (summary.repeated, summary.differing)))
+    };
+    let campaign = start(1, ResumeState::default());
+    let Results { summaries, groups, .. } = campaign.partial_results();
+    assert!(summaries.iter().all(|summary| summary.is_complete() && summary.repeated == 0));
+    // The digest of seed 20 depends on the runs before it.
+    assert_eq!(counts(campaign.results()), [(1, 0), (1, 1)]);
+    assert_eq!(counts(start(3, ResumeState { summaries, groups }).results()), [(1, 0), (1, 1)]);
 }
 
 #[test]

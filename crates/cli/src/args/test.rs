@@ -41,7 +41,7 @@ pub(crate) struct TestArgs {
     /// Resume an interrupted test, if there is one and the system is unchanged
     #[arg(long)]
     pub(crate) resume: bool,
-    /// Stop at the first failure; the result is the same for any -j
+    /// Stop at the first failure, as the default profile does; the result is the same for any -j
     #[arg(long)]
     pub(crate) fail_fast: bool,
     /// Accept every failure, and list each in whitewater.toml with its number of runs
@@ -79,6 +79,13 @@ impl TestArgs {
         self.only.is_empty() || self.only.iter().any(|word| name.contains(word))
     }
 
+    /// Returns true for the default profile, unless its runs are needed after a failure too. A merge needs whole shards.
+    fn wants_quick_answer(&self) -> bool {
+        let is_shard = self.shard.is_some_and(|shard| shard != Shard::WHOLE);
+        let is_recording = self.record_known_failures || self.record_baseline;
+        self.profile == "default" && self.limit.is_none() && !is_shard && !is_recording && !self.regressions
+    }
+
     /// Converts these `test` arguments to `fuzz` arguments for `scenarios`. The seeds are left unset.
     pub(crate) fn fuzz_args(&self, scenarios: Vec<PathBuf>) -> FuzzArgs {
         FuzzArgs {
@@ -95,7 +102,7 @@ impl TestArgs {
             limit: self.limit,
             shard: self.shard,
             resume: self.resume,
-            fail_fast: self.fail_fast,
+            fail_fast: self.fail_fast || self.wants_quick_answer(),
             keep_going: 10,
             no_shrink: self.no_shrink,
             journal: JournalMode::On,

@@ -170,7 +170,10 @@ fn first_hung_worker(
     shard: Shard,
 ) -> Option<WorkerStatus> {
     let schedule_order = |worker: &WorkerStatus| {
-        (jobs[worker.job].seeds.up_to(worker.seed).map(|seeds| shard.count(seeds)), worker.job)
+        let job = &jobs[worker.job];
+        let cost =
+            job.seeds.up_to(worker.seed).map(|seeds| shard.count(seeds) * u128::from(job.cost_per_run()));
+        (cost, worker.job)
     };
     hung_workers.into_iter().min_by_key(schedule_order).filter(|_| !results.has_failed_run())
 }
@@ -190,6 +193,7 @@ pub(crate) fn build_jobs(scenario_rows: &[PreparedScenario<'_>], report_dir: &Pa
             runner: batch.runner,
             schema: schema
                 .and_then(|schema| relative_schema_path(&failures_dir, subject.file.as_ref(), schema)),
+            estimated_steps: None,
         })
     };
     scenario_rows.iter().filter_map(build_job).collect()

@@ -16,7 +16,7 @@ use crate::output::replaced::{Predecessor, warn_of_replaced};
 use crate::output::{Output, eprint, print_error};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
-use whitewater_campaign::fuzz::FuzzOptions;
+use whitewater_campaign::fuzz::{FuzzOptions, Job};
 use whitewater_campaign::shard::Shard;
 use whitewater_report::format::pluralize;
 use whitewater_report::test_report::{Suite, TestReport};
@@ -28,6 +28,8 @@ pub(crate) struct Campaign<'a> {
     pub(crate) args: &'a FuzzArgs,
     /// The scenarios, each with its seeds.
     pub(crate) scenario_rows: &'a [PreparedScenario<'a>],
+    /// Gives [`Job::estimated_steps`].
+    pub(crate) estimate_steps: &'a dyn Fn(&Job) -> Option<u64>,
     pub(crate) suite: Option<Suite>,
     /// The parts of the project that are left out, each with a remedy.
     pub(crate) untested_parts: Vec<(String, String)>,
@@ -54,7 +56,10 @@ impl Campaign<'_> {
             (Instant::now(), args.runs.threads.count(), args.runs.results.format);
         let mut output = Output::open(args.runs.results.output.as_deref(), global_args.color)?;
         let options = fuzz_options(args);
-        let jobs = build_jobs(scenario_rows, &args.folder.report_dir);
+        let mut jobs = build_jobs(scenario_rows, &args.folder.report_dir);
+        for job in &mut jobs {
+            job.estimated_steps = (self.estimate_steps)(job);
+        }
         let mut cluster = ClusterPart {
             scenario_rows,
             jobs: &jobs,

@@ -91,13 +91,31 @@ fn fail_fast_stops_at_the_same_run_for_any_thread_count() {
     let uninterrupted_result = run_json(&fresh_folder(), fuzz_command, 3);
     let folder = fresh_folder();
     let (printed, _) = assert_exit(&folder, &format!("{fuzz_command} --resume --fail-fast"), 3);
-    assert!(printed.contains("--fail-fast"), "{printed}");
+    assert!(printed.contains("stopped at the first failure"), "{printed}");
     let (resumed_output, messages) = assert_exit(&folder, &format!("{fuzz_command} --resume --fail-fast"), 3);
     assert!(messages.contains("resuming after") && resumed_output == printed, "{resumed_output}{messages}");
     assert_eq!(run_json(&folder, &format!("{fuzz_command} --resume"), 3), uninterrupted_result);
     let (_, messages) =
         assert_exit(&folder, &format!("{} --resume --fail-fast", fuzz_command.replace("1,3", "1,4")), 3);
     assert!(messages.contains("the seeds differ"), "{messages}");
+}
+
+#[test]
+fn default_profile_stops_at_its_first_failure_and_others_go_on() {
+    let test = |options: &str| {
+        let line =
+            format!("test --bug votes-twice -k small -k corners --budget 600000 --no-shrink {options}");
+        run_json(&temp_dir_with("default-stops", &[]), &line, 1)
+    };
+    let count = |result: &Value, field: &str| {
+        let scenarios = result["scenarios"].as_array().unwrap();
+        scenarios.iter().map(|scenario| scenario["runs"][field].as_u64().unwrap()).sum::<u64>()
+    };
+    let stopped = test("-j1");
+    assert_eq!((count(&stopped, "violated"), test("-j4")), (1, stopped));
+    for options in ["--profile ci", "--shard 1/2"] {
+        assert!(count(&test(options), "violated") > 1, "{options}");
+    }
 }
 
 #[test]

@@ -10,6 +10,9 @@ use tempfile::TempDir;
 use whitewater_components::add_kind;
 use whitewater_systems::SYSTEMS;
 
+/// The runs of the default profile, without its stop at the first failure.
+const WHOLE_TEST: &str = "test --profile ci --budget 900000";
+
 const SUMMARY: &str = "reports/latest/summary.json";
 
 struct Project(TempDir);
@@ -58,7 +61,9 @@ fn failure_is_explained_shrunk_and_retested_until_it_is_fixed() {
     let project = Project::new("broken");
     project.expect("check", 0, "ok   toy adder");
     project.expect("list scenarios", 0, "toy/          sums");
-    project.expect("test", 1, "FAILED toy adder abacus: 90 runs passed, 10 failed");
+    project.expect("test", 1, "1 run passed, 1 failed, 98 unfinished; stopped at the first failure");
+    project.forget_regressions();
+    project.expect(WHOLE_TEST, 1, "FAILED toy adder abacus: 90 runs passed, 10 failed");
     project.expect("why", 1, "shrunk from 3 steps to 1");
     project.expect("replay toy/sums --seed 12 --format json", 1, "\"toy\": \"abacus\"");
     project.write("small.json", &project.expect("shrink toy/sums --seed 12", 0, "\"digits\": [7]"));
@@ -126,7 +131,7 @@ fn only_a_whole_test_requires_removing_a_known_failure() {
 
 #[test]
 fn merged_shards_equal_the_whole_campaign() {
-    for command in ["test", "fuzz suite --seeds 5-60,72"] {
+    for command in [WHOLE_TEST, "fuzz suite --seeds 5-60,72"] {
         let project = Project::new("broken");
         project.expect(&format!("{command} --shard 1/2 --report-dir @1"), 0, "shard 1/2");
         project.expect(&format!("{command} --shard 2/2 --report-dir @2"), 1, "shard 2/2");
@@ -174,15 +179,19 @@ fn time_limit_runs_every_part() {
 fn resumed_campaign_repeats_only_the_reference_runs() {
     for (build, exit, repeated_seeds) in [("correct", 0, &[1, 2, 3][..]), ("broken", 1, &[2, 1, 2, 3])] {
         let project = Project::new(build);
-        project.expect("test", exit, "");
+        project.expect(WHOLE_TEST, exit, "");
         let summary = || serde_json::from_str::<serde_json::Value>(&project.read(SUMMARY)).unwrap();
         let mut expected = summary();
         expected["toy"]["resumed_runs"] = 24.into();
         project.forget_regressions();
         project.write("stop-25", "");
-        project.expect("test -j 1", 130, "76 unfinished");
+        project.expect(&format!("{WHOLE_TEST} -j 1"), 130, "76 unfinished");
         project.write("seeds", "");
-        project.expect("test -j 1 --resume -v", exit, "24 runs of the toy adder came from a checkpoint");
+        project.expect(
+            &format!("{WHOLE_TEST} -j 1 --resume -v"),
+            exit,
+            "24 runs of the toy adder came from a checkpoint",
+        );
         let seeds = Vec::from_iter(project.read("seeds").lines().map(|line| line.parse::<u64>().unwrap()));
         assert_eq!(seeds, [repeated_seeds, &Vec::from_iter(25..=100)].concat());
         for field in ["toy", "causes", "regressions"] {
@@ -198,9 +207,9 @@ fn checkpoint_of_changed_code_is_not_used() {
     {
         let project = Project::new(before);
         project.write("stop-99", "");
-        project.expect("test -j 1", 130, "2 unfinished");
+        project.expect(&format!("{WHOLE_TEST} -j 1"), 130, "2 unfinished");
         project.write("build.txt", after);
-        project.expect("test --resume", exit, text);
+        project.expect(&format!("{WHOLE_TEST} --resume"), exit, text);
     }
 }
 

@@ -27,7 +27,7 @@ const MAX_HANGS: u32 = 3;
 /// The number of outcomes that may wait to be counted.
 const QUEUE_LENGTH: usize = 64;
 
-const FAIL_FAST_REASON: &str = "stopped at the first failure (--fail-fast)";
+const FAIL_FAST_REASON: &str = "stopped at the first failure";
 
 /// Receives the progress, the files and the results of a component's runs.
 pub trait RunListener {
@@ -54,7 +54,7 @@ pub(super) fn run_seeds<C: Component>(
     mut examples: Examples,
     listener: &mut dyn RunListener,
 ) {
-    results.stop_reason.take_if(|reason| reason == FAIL_FAST_REASON && !plan.fail_fast);
+    results.stop_reason.take_if(|reason| reason.starts_with(FAIL_FAST_REASON) && !plan.fail_fast);
     let open_runs = if results.stop_reason.is_none() { results.total_runs().unfinished() } else { 0 };
     let weights = component.scenarios(results.kind().default_runs);
     let jobs = Mutex::new((0..).zip(Schedule::new(plan, &results, &weights)));

@@ -108,6 +108,12 @@ impl Session for InterleavedSession {
             self.exchange_batch();
         }
     }
+
+    fn end_process(&mut self) {
+        // An idle session lends its connection to the thread, and keeps one only if the thread had its own.
+        self.process_link = None;
+        drop(take_connection());
+    }
 }
 
 impl InterleavedSession {

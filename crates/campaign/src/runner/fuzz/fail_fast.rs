@@ -71,6 +71,12 @@ impl<T> FailFastBuffer<T> {
         lock_ignoring_poison(&self.state).has_failure = true;
     }
 
+    /// Returns true if no more runs will start.
+    pub(super) fn is_stopping(&self) -> bool {
+        let state = lock_ignoring_poison(&self.state);
+        state.is_closed || state.has_failure
+    }
+
     /// Buffers a finished run, then passes every buffered run whose predecessors are all recorded to
     /// `record_run`, in start order. `record_run` returns true if the run failed.
     pub(super) fn finish_run(&self, sequence_number: u64, run: T, mut record_run: impl FnMut(T) -> bool) {

@@ -9,9 +9,11 @@
 //! | running seeds and recording failures on one worker thread | `thread` |
 //! | shared state, and merging the results | `shared` |
 //! | stopping at the first failure | `fail_fast` |
+//! | which runs are repeated to test determinism | `repeats` |
 
 mod fail_fast;
 mod open_runs;
+mod repeats;
 pub(crate) mod resume;
 mod shared;
 mod thread;
@@ -24,6 +26,7 @@ use crate::jobs::seeds::SeedRange;
 use crate::jobs::shard::Shard;
 use crate::runner::fuzz::shared::SharedState;
 use crate::runner::fuzz::thread::run_worker;
+use crate::runner::worker::lock_ignoring_poison;
 use crate::summary::Summary;
 use std::collections::BTreeMap;
 use std::io;
@@ -50,9 +53,18 @@ pub struct Job {
     pub runner: RunnerFactory,
     /// The path from a saved failure file to the scenario JSON schema, for editors.
     pub schema: Option<String>,
+    /// The steps of a typical run, in a campaign that means to run all its seeds. Short runs then start first, and the
+    /// repetition of the first seed, which tests determinism, waits until all runs have ended.
+    pub estimated_steps: Option<u64>,
 }
 
 impl Job {
+    /// The cost of one run, relative to those of the campaign's other jobs.
+    #[must_use]
+    pub fn cost_per_run(&self) -> u64 {
+        self.estimated_steps.unwrap_or(1)
+    }
+
     /// Borrows the job's scenario, seeds, overrides and runner factory as a [`Batch`].
     #[must_use]
     pub fn batch(&self) -> Batch<'_> {
@@ -273,10 +285,15 @@ impl Fuzz {
         if self.is_finished() {
             join_workers(self.worker_handles);
         }
-        self.shared_state.results()
+        let mut results = self.shared_state.results();
+        // How far the threads ran ahead of a first failure must not show in the results.
+        if self.shared_state.fail_fast_buffer.is_none() || !results.has_failed_run() {
+            lock_ignoring_poison(&self.shared_state.late_repeats).add_to(&mut results.summaries);
+        }
+        results
     }
 
-    /// Returns the results so far. While workers are running, the seeds that the results cover may have
+    /// Returns the results so far, without the repetitions that follow the last run. While workers are running, the seeds that the results cover may have
     /// gaps.
     #[must_use]
     pub fn partial_results(&self) -> Results {

@@ -5,10 +5,12 @@
 
 use crate::failures::group::{FailureGroup, FailureGroups};
 use crate::jobs::schedule::SeedQueue;
+use crate::jobs::shard::Shard;
 use crate::runner::exemptions::CauseLog;
 use crate::runner::finished::FinishedRun;
 use crate::runner::fuzz::fail_fast::FailFastBuffer;
 use crate::runner::fuzz::open_runs::OpenRuns;
+use crate::runner::fuzz::repeats::{LateRepeat, LateRepeats, Repetition};
 use crate::runner::fuzz::{
     FuzzListener, FuzzOptions, Job, Progress, Results, ResumeState, Work, WorkerStatus, has_failed_run,
 };
@@ -29,6 +31,7 @@ pub(super) struct SharedState {
     /// The remaining runs.
     pub(super) seed_queue: Mutex<SeedQueue>,
     pub(super) open_runs: Mutex<OpenRuns>,
+    pub(super) late_repeats: Mutex<LateRepeats>,
     /// The buffer that records runs in start order. `Some` only if the campaign stops at its first failure.
     pub(super) fail_fast_buffer: Option<FailFastBuffer<FinishedRun>>,
     /// For each job, the number of seeds that the system refused.
@@ -86,7 +89,8 @@ impl SharedState {
         };
         let thread_count = options.threads.max(1);
         let thread_states: Vec<ThreadState> = (0..thread_count).map(new_thread_state).collect();
-        let mut seed_queue = SeedQueue::new(jobs.iter().map(|job| job.seeds), options.shard);
+        let mut seed_queue = new_queue(&jobs, options.shard);
+        let mut late_repeats = LateRepeats::default();
         let mut rejected_seed_counts = vec![0; jobs.len()];
         for (job_index, summary) in resume_state.summaries.iter().enumerate() {
             rejected_seed_counts[job_index] =
@@ -97,10 +101,17 @@ impl SharedState {
             // Store the interrupted campaign's totals in one thread's results. Any thread will do,
             // because all threads' results are merged at the end.
             thread_states[0].add_resumed_summary(job_index, summary, options.named);
+            let job = &jobs[job_index];
+            if summary.totals.runs > 0
+                && let Some(seed) = options.shard.seed(job.seeds, 0)
+                && Repetition::of(job, seed) == Repetition::Late
+                && !unfinished_runs.contains(&(job_index, seed))
+            {
+                late_repeats.waiting.push(LateRepeat { job_index, first_digest: None });
+            }
         }
         // The interrupted campaign took these seeds from the queue too.
         unfinished_runs.iter().for_each(|(job_index, _)| seed_queue.skip(*job_index, 1));
-        seed_queue.restore_round_robin();
         let find_job_index =
             |group: &FailureGroup| jobs.iter().position(|candidate| candidate.file == group.scenario);
         let groups_to_restore = resume_state
@@ -112,6 +123,7 @@ impl SharedState {
             thread_states,
             seed_queue: Mutex::new(seed_queue),
             open_runs: Mutex::new(OpenRuns::new(unfinished_runs)),
+            late_repeats: Mutex::new(late_repeats),
             // If the interrupted campaign had already failed, no further run may start.
             fail_fast_buffer: is_fail_fast
                 .then(|| FailFastBuffer::new(has_failed_run(&resume_state.summaries))),
@@ -145,7 +157,7 @@ impl SharedState {
     /// Unlike the live queue, this queue does not depend on how far the threads ran ahead of a failure.
     /// The extra seed makes a job that was cut short show as incomplete.
     fn rebuild_queue_from_results(&self, summaries: &[Summary]) -> SeedQueue {
-        let mut seed_queue = SeedQueue::new(self.jobs.iter().map(|job| job.seeds), self.options.shard);
+        let mut seed_queue = new_queue(&self.jobs, self.options.shard);
         for (job_index, (summary, rejected_count)) in
             summaries.iter().zip(lock_ignoring_poison(&self.rejected_seed_counts).iter()).enumerate()
         {
@@ -287,6 +299,10 @@ impl fmt::Debug for SharedState {
             .field("jobs", &self.jobs.len())
             .finish_non_exhaustive()
     }
+}
+
+fn new_queue(jobs: &[Job], shard: Shard) -> SeedQueue {
+    SeedQueue::new(jobs.iter().map(|job| (job.seeds, job.cost_per_run())), shard)
 }
 
 /// An empty summary for each job.

@@ -180,6 +180,7 @@ impl SavedFailure {
             overrides: Overrides::default(),
             runner: self.runner_factory,
             schema: None,
+            estimated_steps: None,
         })
     }
 }

@@ -84,6 +84,7 @@ pub(crate) fn fuzz(
         can_resume: true,
         args: fuzz_args,
         scenario_rows: &rows,
+        estimate_steps: &|_| None,
         suite: None,
         untested_parts,
         cluster_plan,

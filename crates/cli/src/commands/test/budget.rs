@@ -5,10 +5,12 @@ use crate::args::TestArgs;
 use crate::campaign::component::{ComponentPart, first_seeds};
 use crate::error::CliError;
 use crate::project::{Project, TestProfile};
+use crate::suite;
 use std::collections::{BTreeMap, BTreeSet};
+use whitewater_campaign::fuzz::Job;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_components::{ComponentKind, Target, kinds};
-use whitewater_scenario::plan::{Claim, EXTERNAL_SYSTEM};
+use whitewater_scenario::plan::{Claim, EXTERNAL_SYSTEM, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_systems::program;
 
@@ -161,6 +163,14 @@ impl TestBudget {
         self.skipped_scenarios.iter().any(|skipped_name| names.contains(&Some(skipped_name)))
     }
 
+    /// The steps of one run of a job. `None` with `--for`, which must start every scenario early, and has no last run.
+    pub(super) fn estimated_steps(&self, job: &Job) -> Option<u64> {
+        self.timed_seeds.is_none().then(|| match suite::find_scenario(&job.file) {
+            Some(suite_entry) => suite_entry.estimated_steps(self.system),
+            None => project_steps_per_run(&job.scenario.plan(1)),
+        })
+    }
+
     /// Returns the first `runs` seeds, of which there must be at least one.
     fn seeds_for(&self, runs: u64) -> SeedRange {
         let first_seed = self.first_seed.min(u64::MAX - (runs - 1));
@@ -170,13 +180,20 @@ impl TestBudget {
     /// Returns the number of runs of a user-written scenario, one of `scenario_count` that share a budget equally.
     pub(super) fn project_scenario_runs(&self, scenario: &Scenario, scenario_count: u64) -> u64 {
         let plan = scenario.plan(1);
-        let run_seconds = plan.run_for / 1_000_000_000 + 1;
-        let steps_per_run = run_seconds * u64::from(plan.nodes) * STEPS_PER_NODE_SECOND;
-        let share = self.runs_within_budget_share(steps_per_run, 1, PROJECT_BUDGET_DIVISOR * scenario_count);
+        let share = self.runs_within_budget_share(
+            project_steps_per_run(&plan),
+            1,
+            PROJECT_BUDGET_DIVISOR * scenario_count,
+        );
         // Whatever the budget, the runs must decide each expectation and each fault.
         let spans_seeds = plan.expect.iter().any(Claim::spans_seeds);
         share.max(scenario.min_runs()).max(if spans_seeds { MIN_SEEDS_FOR_STATISTICS } else { 1 })
     }
+}
+
+fn project_steps_per_run(plan: &Plan) -> u64 {
+    let run_seconds = plan.run_for / 1_000_000_000 + 1;
+    run_seconds * u64::from(plan.nodes) * STEPS_PER_NODE_SECOND
 }
 
 fn unknown_profile_error(name: &str, project: Option<&Project>) -> CliError {

@@ -104,6 +104,7 @@ pub(crate) fn test(
     let campaign = Campaign {
         args: &fuzz_args,
         scenario_rows: &rows,
+        estimate_steps: &|job| budget.estimated_steps(job),
         suite,
         untested_parts: scope.untested_parts(global_args, "run without --only and `skip`"),
         cluster_plan,
@@ -229,7 +230,7 @@ fn load_cluster_scenarios(
     let [total_budget_shares, upgrade_budget_shares] = [&suite_entries, &upgrade_entries]
         .map(|entries| entries.iter().map(|suite_entry| suite_entry.budget_share(probe.system_name)).sum());
     suite_entries.extend(upgrade_entries);
-    // A campaign takes one seed of each scenario in turn, so a bug that a short run finds is reported first.
+    // With `--for`, a campaign takes one seed of each scenario in turn, so a bug that a short run finds is reported first.
     suite_entries.sort_by_key(|suite_entry| suite_entry.estimated_steps(probe.system_name));
     suite_entries.extend(baseline_entries);
     let supported_scenario_count = suite_entries.len();

@@ -340,7 +340,9 @@ fn measure_that_most_seeds_have_lost_is_undecided() {
     // The first leader is elected only after the end of the run.
     let slower = MINE.replace("nodes: 3,", "nodes: 3, election_timeout: '3s-6s',");
     fs::write(folder.join("scenarios/mine.json"), slower).unwrap();
-    assert_eq!(items(&folder, TEST, "undecided"), (3, vec!["failover_time of mine".to_owned()]));
+    // Its runs also miss an expectation, at which the default profile would stop.
+    let whole_test = format!("{TEST} --profile ci");
+    assert_eq!(items(&folder, &whole_test, "undecided"), (3, vec!["failover_time of mine".to_owned()]));
 }
 
 #[test]

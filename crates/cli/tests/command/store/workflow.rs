@@ -104,20 +104,13 @@ fn results_are_equal_for_any_threads_and_shards() {
         project.run(args, exit);
         project.summary()["store"].clone()
     };
-    let whole = results(&["test", "--only", "store/crash", "-j", "1"], 1);
+    // The default profile stops at its first failure, unless it runs as a shard.
+    let test = ["test", "--profile=ci", "--budget=225000", "--only", "store/crash"];
+    let whole = results(&[&test[..], &["-j", "1"]].concat(), 1);
     fs::remove_dir_all(project.path().join("whitewater-regressions")).unwrap();
     for shard in ["1", "2"] {
-        project.try_run(&[
-            "test",
-            "--only",
-            "store/crash",
-            "-j",
-            "3",
-            "--shard",
-            &format!("{shard}/2"),
-            "--report-dir",
-            shard,
-        ]);
+        let options = ["-j", "3", "--shard", &format!("{shard}/2"), "--report-dir", shard];
+        project.try_run(&[&test[..], &options].concat());
     }
     assert_eq!(results(&["merge", "1", "2"], 1), whole);
 }

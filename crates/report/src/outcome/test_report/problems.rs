@@ -86,7 +86,7 @@ impl TestReport {
                 ),
             )
         } else if has_unfinished_runs && self.failed_fast {
-            (Status::Incomplete, "stopped at the first failure (--fail-fast)".to_owned())
+            (Status::Incomplete, "stopped at the first failure".to_owned())
         } else {
             // Of several reasons, the first of the worst kind is shown.
             parts

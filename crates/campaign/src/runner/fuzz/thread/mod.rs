@@ -4,23 +4,16 @@
 mod recording;
 
 use crate::determinism::Difference;
-use crate::jobs::batch::Batch;
 use crate::jobs::interleaved::{AbortedRuns, InterleavedRuns};
 use crate::runner::finished::FinishedRun;
+use crate::runner::fuzz::fail_fast::FailFastBuffer;
+use crate::runner::fuzz::repeats::{LateRepeat, Repetition};
 use crate::runner::fuzz::shared::{SharedState, ThreadState};
 use crate::runner::worker::{Worker, lock_ignoring_poison};
 use crate::seed::upgrade_controls::needs_controls;
 use crate::seed::{Keep, PreparedSeed, SeedRequest, SeedRun};
 use std::sync::Arc;
-use whitewater_scenario::draws::mix;
 use whitewater_sim::run::Runner;
-
-/// One in this many runs is repeated to check determinism.
-const DETERMINISM_CHECK_INTERVAL: u64 = 100;
-
-/// A salt that makes the choice of seeds for the determinism check independent of all other random
-/// values derived from the seed.
-const DETERMINISM_CHECK_SALT: u64 = 0x7361_6d70_6c65;
 
 /// Runs seeds until none is left or the campaign is stopped.
 pub(super) fn run_worker(thread_index: usize, shared: &SharedState) {
@@ -42,7 +35,16 @@ pub(super) fn run_worker(thread_index: usize, shared: &SharedState) {
     while let Some((job_index, group)) = next_resumed_group() {
         thread.restore_failure_group(job_index, group);
     }
-    while thread.run_next_seed().is_some() {}
+    while thread.run_next_seed(FuzzThread::claim_new_seed).is_some() {}
+    // A cancelled thread has runs in progress, and after a first failure no repetition would count.
+    if thread.worker.is_cancelled()
+        || shared.fail_fast_buffer.as_ref().is_some_and(FailFastBuffer::is_stopping)
+    {
+        return;
+    }
+    // Some nondeterminism shows only between processes, such as an order that depends on the seed of a hash function.
+    thread.interleaved_runs.use_new_process();
+    while thread.run_next_seed(FuzzThread::claim_late_repeat).is_some() {}
 }
 
 /// Creates a thread's set of interleaved runs. Interleaving is enabled only if all jobs use the same
@@ -63,10 +65,20 @@ fn new_interleaved_runs(shared: &SharedState) -> InterleavedRuns<ClaimedSeed, Fi
 /// The job and seed of a run that a worker thread has taken from the queue.
 #[derive(Clone, Copy)]
 struct ClaimedSeed {
-    /// The run's position in start order. Only used with fail-fast.
-    sequence_number: u64,
     job_index: usize,
     seed: u64,
+    purpose: Purpose,
+}
+
+#[derive(Clone, Copy)]
+enum Purpose {
+    /// The number is the run's position in start order, and matters only with fail-fast.
+    FirstRun {
+        sequence_number: u64,
+    },
+    Repeat {
+        first_digest: Option<u64>,
+    },
 }
 
 struct FuzzThread<'a> {
@@ -81,17 +93,17 @@ struct FuzzThread<'a> {
 
 impl FuzzThread<'_> {
     /// Completes and records one run. Returns `None` if none is left or the run was cancelled.
-    fn run_next_seed(&mut self) -> Option<()> {
+    fn run_next_seed(&mut self, claim_seed: fn(&Self) -> Option<ClaimedSeed>) -> Option<()> {
         // Start as many interleaved runs as possible before waiting, so that they overlap.
         while self.interleaved_runs.can_start_run()
             && self.may_overlap_another_run()
-            && let Some(claimed_seed) = self.claim_next_seed()
+            && let Some(claimed_seed) = claim_seed(self)
         {
             self.start_interleaved(claimed_seed);
         }
         let (claimed_seed, interleaved_run) = match self.interleaved_runs.any_running_id().copied() {
             // No interleaved run is in progress, so `run_or_verify_seed` runs the next seed on its own.
-            None => (self.claim_next_seed()?, None),
+            None => (claim_seed(self)?, None),
             Some(ClaimedSeed { job_index, seed, .. }) => {
                 self.shared.listener.begins(self.thread_index, &self.shared.jobs[job_index], seed);
                 match self.with_seed_monitored(job_index, seed, |thread| {
@@ -149,6 +161,10 @@ impl FuzzThread<'_> {
     /// started earlier have been added.
     fn submit_run(&mut self, claimed_seed: ClaimedSeed, run: FinishedRun) {
         let shared = self.shared;
+        let sequence_number = match claimed_seed.purpose {
+            Purpose::FirstRun { sequence_number } => sequence_number,
+            Purpose::Repeat { first_digest } => return self.add_late_repeat(&run, first_digest),
+        };
         let Some(fail_fast_buffer) = &shared.fail_fast_buffer else {
             self.add_run_to_results(run);
             return;
@@ -156,7 +172,7 @@ impl FuzzThread<'_> {
         if run.has_failed() {
             fail_fast_buffer.expect_failure();
         }
-        fail_fast_buffer.finish_run(claimed_seed.sequence_number, run, |run| {
+        fail_fast_buffer.finish_run(sequence_number, run, |run| {
             let has_failed = self.add_run_to_results(run);
             if has_failed {
                 // The runs still in progress started after the failed run, so their results
@@ -167,7 +183,7 @@ impl FuzzThread<'_> {
         });
     }
 
-    fn claim_next_seed(&self) -> Option<ClaimedSeed> {
+    fn claim_new_seed(&self) -> Option<ClaimedSeed> {
         let take_seed = || {
             lock_ignoring_poison(&self.shared.open_runs)
                 .start(|| lock_ignoring_poison(&self.shared.seed_queue).take())
@@ -181,7 +197,24 @@ impl FuzzThread<'_> {
                     fail_fast_buffer.start_run(self.interleaved_runs.any_running_id().is_none(), take_seed)
                 }
             })?;
-        Some(ClaimedSeed { sequence_number, job_index, seed })
+        Some(ClaimedSeed { job_index, seed, purpose: Purpose::FirstRun { sequence_number } })
+    }
+
+    fn claim_late_repeat(&self) -> Option<ClaimedSeed> {
+        let LateRepeat { job_index, first_digest } =
+            self.worker.next_run(|| lock_ignoring_poison(&self.shared.late_repeats).waiting.pop())?;
+        let seed = self.shared.jobs[job_index].seeds.first();
+        Some(ClaimedSeed { job_index, seed, purpose: Purpose::Repeat { first_digest } })
+    }
+
+    fn add_late_repeat(&mut self, run: &FinishedRun, first_digest: Option<u64>) {
+        // A seed that the system rejects has not run before either.
+        let Ok((_, mut difference)) = run.result else { return };
+        if let Some(digests) = first_digest.zip(run.digest()).filter(|(first, second)| first != second) {
+            let Some(located) = self.locate_difference(run.job_index, run.seed, digests) else { return };
+            difference = located.result.ok().and_then(|(_, difference)| difference);
+        }
+        lock_ignoring_poison(&self.shared.late_repeats).finished.push((run.job_index, difference));
     }
 
     /// Starts an interleaved run.
@@ -204,14 +237,19 @@ impl FuzzThread<'_> {
     /// `None` if the run was cancelled.
     fn run_or_verify_seed(
         &mut self,
-        ClaimedSeed { job_index, seed, .. }: ClaimedSeed,
+        ClaimedSeed { job_index, seed, purpose }: ClaimedSeed,
         interleaved_run: Option<FinishedRun>,
     ) -> Option<FinishedRun> {
         if self.worker.is_cancelled() {
             return None;
         }
         let batch = self.shared.jobs[job_index].batch();
-        let needs_determinism_check = is_sampled_for_determinism_check(&batch, seed);
+        let needs_determinism_check = match purpose {
+            Purpose::FirstRun { .. } => {
+                Repetition::of(&self.shared.jobs[job_index], seed) == Repetition::AtOnce
+            }
+            Purpose::Repeat { first_digest } => first_digest.is_none(),
+        };
         let is_final = |run: &FinishedRun| {
             !run.result
                 .as_ref()
@@ -231,15 +269,15 @@ impl FuzzThread<'_> {
         else {
             return Some(standalone_run);
         };
-        // The digest changed with interleaving, which is reported as nondeterminism. Run the seed twice
-        // more without interleaving, because comparing those runs may locate the diverging step.
+        self.locate_difference(job_index, seed, (interleaved_digest, standalone_digest))
+    }
+
+    /// Runs a seed that gave two different digests twice more, because comparing those runs may locate the diverging step.
+    /// The result is nondeterministic even if they agree. Returns `None` if the run was cancelled.
+    fn locate_difference(&mut self, job_index: usize, seed: u64, digests: (u64, u64)) -> Option<FinishedRun> {
         let mut repeated_run = self.run_without_interleaving(job_index, seed, true)?;
         if let Ok((_, difference)) = &mut repeated_run.result {
-            difference.get_or_insert(Difference {
-                seed,
-                step: None,
-                digests: (interleaved_digest, standalone_digest),
-            });
+            difference.get_or_insert(Difference { seed, step: None, digests });
         }
         Some(repeated_run)
     }
@@ -288,11 +326,4 @@ impl Drop for FuzzThread<'_> {
         }
         self.shared.on_thread_exit();
     }
-}
-
-/// Returns true if this seed is run twice to check determinism. The first seed of each scenario is,
-/// and so is one in a hundred other seeds, chosen by a hash of the seed.
-fn is_sampled_for_determinism_check(batch: &Batch<'_>, seed: u64) -> bool {
-    seed == batch.seeds.first()
-        || mix(seed, DETERMINISM_CHECK_SALT).is_multiple_of(DETERMINISM_CHECK_INTERVAL)
 }

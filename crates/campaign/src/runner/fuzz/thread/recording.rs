@@ -1,6 +1,7 @@
 //! Adds a finished run to the campaign's results. For a failed run, also writes a capsule (saved
 //! failing run).
 
+use crate::causes::trail::needs_trace;
 use crate::determinism::Difference;
 use crate::failures::capsule::capsule;
 use crate::failures::finding::failure_to_report;
@@ -9,7 +10,8 @@ use crate::jobs::batch::Batch;
 use crate::recording::window::failure_step;
 use crate::runner::finished::FinishedRun;
 use crate::runner::fuzz::Job;
-use crate::runner::fuzz::thread::{FuzzThread, is_sampled_for_determinism_check};
+use crate::runner::fuzz::repeats::{LateRepeat, Repetition};
+use crate::runner::fuzz::thread::FuzzThread;
 use crate::runner::worker::lock_ignoring_poison;
 use crate::seed::{Keep, SeedRequest, run_seed_on};
 use std::sync::atomic::Ordering;
@@ -37,10 +39,10 @@ impl FuzzThread<'_> {
             );
         };
         let outcome = verdict.outcome();
+        let needs_trace = failure_to_report(verdict).is_some_and(|failure| needs_trace(failure.property));
         let needs_rerun = match outcome {
-            // Violations are grouped by the chain of events that caused them. Computing that chain
-            // needs a trace, which only a rerun records.
-            Outcome::Violated => true,
+            // Most violations are grouped by the chain of events that caused them, which only a rerun records.
+            Outcome::Violated => needs_trace || !self.try_count_without_rerun(job_index, verdict),
             // Do not save a run that hit the campaign's event limit. A replay has a higher limit, so
             // it would not end at the same step.
             Outcome::Unmet if verdict.events >= shared.options.settings.max_events => false,
@@ -54,7 +56,7 @@ impl FuzzThread<'_> {
                 thread.rerun_to_end(
                     &batch,
                     seed,
-                    (outcome == Outcome::Violated).then(|| failure_step(verdict)),
+                    (outcome == Outcome::Violated && needs_trace).then(|| failure_step(verdict)),
                 )
             });
             match rerun {
@@ -75,7 +77,15 @@ impl FuzzThread<'_> {
             .unmet_expectation_runs
             .fetch_add(u64::from(outcome == Outcome::Unmet && verdict.stalled.is_none()), Ordering::Relaxed);
         let summary = &mut lock_ignoring_poison(&thread_state.summaries)[job_index];
-        summary.repeated += u64::from(is_sampled_for_determinism_check(&batch, seed));
+        match Repetition::of(&shared.jobs[job_index], seed) {
+            // The rerun of a failure may have shown a difference already, which must not count twice.
+            Repetition::Late if difference.is_none() => {
+                let repeat = LateRepeat { job_index, first_digest: run.digest() };
+                lock_ignoring_poison(&shared.late_repeats).waiting.push(repeat);
+            }
+            Repetition::Late | Repetition::AtOnce => summary.repeated += 1,
+            Repetition::Never => {}
+        }
         let has_failed = run.add_to_summary(summary, batch.scenario, &shared.cause_log);
         if has_failed {
             summary.add_failing(seed, shared.options.named);
@@ -83,9 +93,8 @@ impl FuzzThread<'_> {
         has_failed
     }
 
-    /// If the failure group of a stall or an unmet expectation already has a shorter run, only adds this
-    /// run to the group's count and returns true. Such failures are grouped without a trace, so this
-    /// avoids a rerun.
+    /// For a failure that is grouped without a trace: if its group already has a shorter run, only counts this one,
+    /// and returns true.
     fn try_count_without_rerun(&self, job_index: usize, verdict: &Verdict) -> bool {
         let Some(group) = FailureGroup::from_verdict(&self.shared.jobs[job_index].file, verdict) else {
             return false;
