@@ -176,6 +176,8 @@ impl<'a> LinearizationSearch<'a> {
     /// run out.
     fn search_pass(&mut self, remaining_steps: &mut u64) -> Option<bool> {
         let mut list_node = self.list_nodes[COMPLETED_LIST_HEAD].next;
+        // This stays the same while the search walks through the calls without a response, which can be many.
+        let mut first_response_time = 0;
         while self.completed_calls_linearized < self.completed_call_count {
             *remaining_steps = remaining_steps.checked_sub(1)?;
             let next = match self.list_nodes[list_node].event {
@@ -183,14 +185,21 @@ impl<'a> LinearizationSearch<'a> {
                     Some(self.try_call(list_node, position))
                 }
                 // A call invoked after this response cannot be next, so go on to the calls without a response.
-                HistoryEvent::Response { .. } => Some(self.list_nodes[UNANSWERED_LIST_HEAD].next),
+                HistoryEvent::Response { .. } => {
+                    first_response_time = self.list_nodes[list_node].time;
+                    Some(self.list_nodes[UNANSWERED_LIST_HEAD].next)
+                }
                 // A call without a response can be next only if it was invoked before the first remaining response.
                 HistoryEvent::UnansweredInvocation { position }
-                    if self.list_nodes[list_node].time < self.first_response_time() =>
+                    if self.list_nodes[list_node].time < first_response_time =>
                 {
                     Some(self.try_call(list_node, position))
                 }
-                HistoryEvent::UnansweredInvocation { .. } | HistoryEvent::ListHead => self.backtrack(),
+                HistoryEvent::UnansweredInvocation { .. } | HistoryEvent::ListHead => {
+                    let next = self.backtrack();
+                    first_response_time = self.first_response_time();
+                    next
+                }
             };
             match next {
                 Some(next) => list_node = next,
