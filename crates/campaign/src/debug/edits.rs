@@ -201,7 +201,8 @@ impl Debugger {
         )
         .map_err(|error| error.to_string())?;
         self.breakpoints.iter_mut().zip(hits).for_each(|(breakpoint, hits)| breakpoint.hits = hits);
-        (self.plan, self.stop_table, self.node_log, self.cached_cluster) = (plan, stop_table, log, None);
+        (self.plan, self.stop_table, self.node_log) = (plan, stop_table, log);
+        self.cached_states.clear();
         Ok(())
     }
 

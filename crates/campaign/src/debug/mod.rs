@@ -31,7 +31,7 @@ use crate::debug::causes::{
 };
 use crate::debug::command::{Command, CommandSpec, GotoTarget};
 use crate::debug::edits::RunEdit;
-use crate::debug::paused::{Capture, PausedCluster, PausedNode};
+use crate::debug::paused::{Capture, CapturedStates, FINAL_STATE, PausedCluster, PausedNode};
 use crate::debug::recording::{
     Stop, StopTable, find_hits, full_trace_settings, record_stops, rerun_settings,
 };
@@ -68,9 +68,8 @@ pub struct Debugger {
     breakpoints: Vec<NumberedBreakpoint>,
     /// The number given to the most recently added breakpoint. Numbers are never reused.
     last_breakpoint_number: u32,
-    /// The cursor position at which the cluster was last shown, and the cluster state there. Caching the
-    /// state avoids a rerun.
-    cached_cluster: Option<(usize, PausedCluster)>,
+    /// The states at and near the position where the cluster was last shown. Any other needs a rerun.
+    cached_states: CapturedStates,
 }
 
 /// A breakpoint, with the number that identifies it to the user and the positions where it triggers.
@@ -171,7 +170,7 @@ impl Debugger {
             cursor: 0,
             breakpoints: Vec::new(),
             last_breakpoint_number: 0,
-            cached_cluster: None,
+            cached_states: CapturedStates::new(),
         })
     }
 
@@ -412,23 +411,18 @@ impl Debugger {
     /// Returns the cluster state at the cursor. Unless that state is cached, reruns the plan up to the
     /// cursor.
     fn paused_cluster(&mut self) -> Result<&PausedCluster, String> {
-        let cursor = self.cursor;
-        if self.cached_cluster.as_ref().is_none_or(|(cached_cursor, _)| *cached_cursor != cursor) {
-            // A violation can end the run within a step, whose state only the end shows. After a panic, a node has none.
-            let is_at_end = cursor == self.stop_table.last()
-                && self.stop_table.verdict.failure_of(Property::Panicked).is_none();
-            let cluster = Rc::default();
-            let capture = Capture {
-                states_left: (!is_at_end).then(|| self.current_stop().state_number),
-                cluster: Rc::clone(&cluster),
-            };
+        // A violation can end the run within a step, whose state only the end shows. After a panic, a node has none.
+        let is_at_end = self.cursor == self.stop_table.last()
+            && self.stop_table.verdict.failure_of(Property::Panicked).is_none();
+        let number = if is_at_end { FINAL_STATE } else { self.current_stop().state_number };
+        if !self.cached_states.contains_key(&number) {
+            let capture = Capture::new(number, &std::mem::take(&mut self.cached_states));
+            let states = Rc::clone(&capture.states);
             let (plan, settings) = (self.plan.clone(), rerun_settings(self.stop_on_invariant));
             self.runner.watched(plan, &settings, Box::new(capture)).map_err(|error| error.to_string())?;
-            let cluster = cluster.take().ok_or("this system does not expose its state")?;
-            self.cached_cluster = Some((cursor, cluster));
+            self.cached_states = states.take();
         }
-        let (_, cluster) = self.cached_cluster.as_ref().expect("it was just looked at");
-        Ok(cluster)
+        self.cached_states.get(&number).ok_or_else(|| "this system does not expose its state".to_owned())
     }
 }
 

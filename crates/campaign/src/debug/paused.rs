@@ -1,8 +1,9 @@
 //! A copy of the whole cluster's state at one position in a debugged run. The copy stays valid after
 //! the run ends.
 
-use std::cell::Cell;
-use std::ops::ControlFlow;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::ops::{ControlFlow, RangeInclusive};
 use std::rc::Rc;
 use whitewater_check::observe::{Observation, Progress};
 use whitewater_check::types::{Entry, Index, Nanos, NodeId};
@@ -54,26 +55,58 @@ pub struct PausedNode {
     pub cut_off: u64,
 }
 
-/// Captures the cluster at one of a run's states, counted from 1, or else at its end.
+/// The number of the state in which a run ends. The others are counted from 1.
+pub(crate) const FINAL_STATE: usize = usize::MAX;
+
+/// One rerun captures at most this many states, with about this many log entries in all.
+const MAX_STATES_PER_RERUN: usize = 32;
+const MAX_ENTRIES_PER_RERUN: usize = 4_000_000;
+
+/// The states that the last rerun has captured, by their numbers.
+pub(crate) type CapturedStates = BTreeMap<usize, PausedCluster>;
+
+/// Captures the cluster in some of a run's states.
 pub(crate) struct Capture {
-    pub(crate) states_left: Option<usize>,
-    pub(crate) cluster: Rc<Cell<Option<PausedCluster>>>,
+    wanted: RangeInclusive<usize>,
+    state_count: usize,
+    pub(crate) states: Rc<RefCell<CapturedStates>>,
+}
+
+impl Capture {
+    /// Captures the state `number`. If that is near the `previous` ones, the user is stepping and will want the next too.
+    pub(crate) fn new(number: usize, previous: &CapturedStates) -> Self {
+        let window = |cluster: &PausedCluster| {
+            let entry_count: usize =
+                cluster.nodes.iter().map(|node| node.log.len() + node.stored.len()).sum();
+            (MAX_ENTRIES_PER_RERUN / entry_count.max(1)).clamp(1, MAX_STATES_PER_RERUN)
+        };
+        let nearest = previous.iter().min_by_key(|(other, _)| other.abs_diff(number));
+        let wanted = match nearest.filter(|(other, _)| other.abs_diff(number) <= MAX_STATES_PER_RERUN) {
+            Some((other, cluster)) if *other > number => number.saturating_sub(window(cluster) - 1)..=number,
+            Some((_, cluster)) => number..=number + window(cluster) - 1,
+            None => number..=number,
+        };
+        Self { wanted, state_count: 0, states: Rc::default() }
+    }
 }
 
 impl RunObserver for Capture {
     fn sees(&mut self, cluster: &dyn ClusterState) -> ControlFlow<()> {
-        let Some(states_left) = &mut self.states_left else { return ControlFlow::Continue(()) };
-        if *states_left == 1 {
-            self.cluster.set(Some(PausedCluster::capture(cluster)));
+        self.state_count += 1;
+        if self.wanted.contains(&self.state_count) {
+            self.states.borrow_mut().insert(self.state_count, PausedCluster::capture(cluster));
         }
-        *states_left = states_left.saturating_sub(1);
         // The simulator may report further states at the same virtual time before it stops.
-        if *states_left == 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        if self.state_count >= *self.wanted.end() {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        }
     }
 
     fn ends(&mut self, cluster: &dyn ClusterState) {
-        if self.states_left.is_none() {
-            self.cluster.set(Some(PausedCluster::capture(cluster)));
+        if self.wanted.contains(&FINAL_STATE) {
+            self.states.borrow_mut().insert(FINAL_STATE, PausedCluster::capture(cluster));
         }
     }
 }
