@@ -31,7 +31,8 @@ impl GoTest<'_> {
             (tempfile::tempdir().map_err(failed)?, absolute(executable).map_err(failed)?);
         write_client(folder.path()).map_err(failed)?;
         let client = folder.path().join("whitewater");
-        let simbuild = folder.path().join(format!("simbuild{}", env::consts::EXE_SUFFIX));
+        // Go links a program again only if the file that it finds is out of date.
+        let simbuild = executable.with_added_extension(format!("simbuild{}", env::consts::EXE_SUFFIX));
         let mut command = Command::new("go");
         // The user's settings are for their own module. Without its path, the build is found in Go's cache.
         command.current_dir(&client).envs([

@@ -4,6 +4,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::eprint;
 use crate::project::Project;
+use crate::startup::javac::JavacBuild;
 use std::io;
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,6 +25,10 @@ pub(super) fn run_build_command(
     stop_flag: &AtomicBool,
 ) -> Result<(), CliError> {
     let Some(script) = &project.build_command else { return Ok(()) };
+    let javac_build = JavacBuild::new(script, &project.folder);
+    if javac_build.as_ref().is_some_and(JavacBuild::is_up_to_date) {
+        return Ok(());
+    }
     if !quiet {
         eprint(format_args!("Building: {script}"));
     }
@@ -37,7 +42,12 @@ pub(super) fn run_build_command(
                 ["interrupted during the build; nothing was tested"],
             ));
         }
-        Ok(status) if status.success() => return Ok(()),
+        Ok(status) if status.success() => {
+            if let Some(javac_build) = javac_build {
+                javac_build.record_success();
+            }
+            return Ok(());
+        }
         Ok(status) => format!("the build failed ({status}), so nothing was tested"),
         Err(error) => format!("cannot run the build with `{shell}`: {error}"),
     };

@@ -1,6 +1,7 @@
 //! Everything that precedes a command: applying the project file, building, and starting the program.
 
 mod build;
+mod javac;
 mod latest_failure;
 mod unnamed;
 
