@@ -28,7 +28,7 @@ type store struct {
 	writer  sync.Mutex
 	// written is ahead of durable during an fsync.
 	written, durable contents
-	// retained is what was last passed to Retain.
+	// retained are the entries that Whitewater stores outside the log.
 	retained []ww.IndexedEntry
 	// shown is a buffer for the log that write passes on.
 	shown []ww.Entry
@@ -125,11 +125,30 @@ func (s *store) write(c contents, values ...goroutines.Value) {
 	s.shown = disk.Log
 	if below, beyond := c.log[:first], c.log[first+len(disk.Log):]; len(beyond) > 0 || !slices.Equal(below, s.retained) {
 		if outside := slices.Concat(below, beyond); !slices.Equal(outside, s.retained) {
-			s.retained = outside
-			s.process.Do.Retain(outside)
+			s.retain(outside)
 		}
 	}
 	s.process.Write(disk, values...)
+}
+
+// retain sends only what is new. The library keeps thousands of trailing entries, and each snapshot adds a few.
+func (s *store) retain(entries []ww.IndexedEntry) {
+	kept := 0
+	if len(entries) > 0 {
+		old := contents{log: s.retained}
+		for _, entry := range old.log[old.position(entries[0].Index):] {
+			if kept == len(entries) || entry != entries[kept] {
+				break
+			}
+			kept++
+		}
+	}
+	if kept == 0 {
+		s.process.Do.Retain(entries)
+	} else {
+		s.process.Do.UpdateRetained(entries[0].Index, entries[kept-1].Index, entries[kept:])
+	}
+	s.retained = entries
 }
 
 func (c *contents) number(key string) uint64 {

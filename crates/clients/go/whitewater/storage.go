@@ -100,15 +100,31 @@ func (e *Effects) Retain(entries []IndexedEntry) { e.RetainWith(entries, nil) }
 func (e *Effects) RetainWith(entries []IndexedEntry, payloads []string) {
 	checkPayloads(payloads, len(entries))
 	out := e.begin("retain")
-	out.raw("[")
+	out.indexedEntries(entries, payloads)
+	out.raw("}")
+}
+
+// UpdateRetained is a faster Retain for a long list that changes little. It keeps the retained entries from index
+// first to index last, and appends added.
+func (e *Effects) UpdateRetained(first, last uint64, added []IndexedEntry) {
+	out := e.begin("update_retained")
+	out.field(`{"from":`, first)
+	out.number("to", last)
+	out.key("entries")
+	out.indexedEntries(added, nil)
+	out.raw("}}")
+}
+
+func (l *line) indexedEntries(entries []IndexedEntry, payloads []string) {
+	l.raw("[")
 	for i := range entries {
-		out.comma()
-		out.raw("[")
-		out.value(entries[i].Index)
-		out.entry(&entries[i].Entry, payloadAt(payloads, i))
-		out.raw("]")
+		l.comma()
+		l.raw("[")
+		l.value(entries[i].Index)
+		l.entry(&entries[i].Entry, payloadAt(payloads, i))
+		l.raw("]")
 	}
-	out.raw("]}")
+	l.raw("]")
 }
 
 // HasReplacementDisk reports whether the node's disk has been wiped, so that an operator would not bootstrap

@@ -14,11 +14,13 @@ func TestValuesAndRetainedEntriesRoundTrip(t *testing.T) {
 		do.SetValue(`a"b`, value)
 		do.DeleteValue("old")
 		do.Retain(do.RetainedEntries())
+		do.UpdateRetained(2, 3, do.RetainedEntries())
 		return &recorder{do: func(_ *recorder, do *Effects) { do.StoredValues() }}
 	}}}
 	start := `{"start":{"node":1,"values":{"a\"b":"x\u0000ÿ\n"},"retained":` + retained + `}}`
 	expect(t, string(c.answered([]byte(start))),
-		`{"effects":[{"set_value":["a\"b","x\u0000ÿ\u000a"]},{"set_value":["old",null]},{"retain":`+retained+"}]}\n")
+		`{"effects":[{"set_value":["a\"b","x\u0000ÿ\u000a"]},{"set_value":["old",null]},{"retain":`+retained+
+			`},{"update_retained":{"from":2,"to":3,"entries":`+retained+"}}]}\n")
 	late := string(c.answered([]byte(`{"timer":{"node":1,"timer":1}}`)))
 	if !strings.Contains(late, "only during Program.Start") {
 		t.Errorf("reading the disk after the start gave %s", late)

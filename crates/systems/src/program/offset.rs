@@ -49,6 +49,7 @@ impl IndexOffset {
             // them back to the program, so they keep the program's numbering. They may include
             // placeholder entries below the offset.
             Effect::Retain(_)
+            | Effect::UpdateRetained(_)
             | Effect::Sync
             | Effect::SyncAsync(_)
             | Effect::SetElectionTimer

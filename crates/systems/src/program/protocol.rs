@@ -413,6 +413,8 @@ pub(super) enum Effect<'a> {
     SetValue((String, Option<String>)),
     #[serde(borrow)]
     Retain(Vec<(Index, Entry<'a>)>),
+    #[serde(borrow)]
+    UpdateRetained(RetainedUpdate<'a>),
     Halt,
     StoreChunk(Chunk),
     Transferred(Transferred),
@@ -493,6 +495,16 @@ pub(super) enum Outcome {
     Done,
     GaveUp,
     Refused,
+}
+
+/// Keeps the retained entries from index `from` to index `to`, and appends `entries`.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct RetainedUpdate<'a> {
+    pub(super) from: Index,
+    pub(super) to: Index,
+    #[serde(borrow)]
+    pub(super) entries: Vec<(Index, Entry<'a>)>,
 }
 
 /// A chunk of the snapshot that ends at `last_index`. Chunks are numbered from 1 to `count`.

@@ -12,8 +12,8 @@ use crate::program::link::{request_stacks, send_event};
 use crate::program::no_ops::{LogView, NoOpTracker};
 use crate::program::offset::IndexOffset;
 use crate::program::protocol::{
-    self, Answer, CommandName, Effect, Hello, KnownTimer, Line, Outcome, RawJson, Record, Sent, State, Tail,
-    Timer as SimTimer,
+    self, Answer, CommandName, Effect, Hello, KnownTimer, Line, Outcome, RawJson, Record, RetainedUpdate,
+    Sent, State, Tail, Timer as SimTimer,
 };
 use crate::program::stored::{Capture, EntryPlace, RunStore};
 use crate::program::time_scale::TimeScale;
@@ -41,6 +41,8 @@ pub(super) struct ProgramNode {
     first_unwritten_index: Option<Index>,
     /// The entries of the record being written. Kept between steps for its allocation.
     record_entries: Vec<Entry>,
+    /// The entries that the program has last retained, durably or not. `None` while they are those of its start.
+    retained: Option<Vec<(Index, Entry)>>,
     match_and_next_indexes: Vec<Option<[Index; 2]>>,
     members: Option<Membership>,
     step_down_timeout: Option<Nanos>,
@@ -187,6 +189,7 @@ impl ProgramNode {
             log: start_state.log.to_vec(),
             first_unwritten_index: None,
             record_entries: Vec::new(),
+            retained: None,
             match_and_next_indexes: Vec::new(),
             members,
             step_down_timeout: None,
@@ -305,11 +308,11 @@ impl ProgramNode {
             Effect::Restore(snapshot) => effects.restore(decode_snapshot(&snapshot, store, effects)),
             Effect::Keep(text) => effects.keep(text.as_bytes()),
             Effect::SetValue((name, value)) => effects.set_value(&name, value.as_deref().map(str::as_bytes)),
-            Effect::Retain(entries) => {
-                entries.iter().for_each(|(index, entry)| {
-                    store.record_entry(self.node, EntryPlace::Retained(*index), entry)
-                });
-                effects.retain(entries.iter().map(|(index, entry)| (*index, decode_entry(entry))))
+            Effect::Retain(entries) => self.retain(Vec::new(), &entries, store, effects),
+            Effect::UpdateRetained(RetainedUpdate { from, to, entries }) => {
+                let mut kept = self.retained.take().unwrap_or_else(|| effects.retained_entries().to_vec());
+                kept.retain(|(index, _)| (from..=to).contains(index));
+                self.retain(kept, &entries, store, effects);
             }
             Effect::Halt => effects.halt(),
             Effect::UncaughtError(description) => effects.report_uncaught_error(&description),
@@ -323,6 +326,20 @@ impl ProgramNode {
             Effect::MembersChanged(members) => effects.members_changed(decode_members(&members)),
             Effect::ChangeRefused => effects.change_refused(),
         }
+    }
+
+    fn retain(
+        &mut self,
+        mut kept: Vec<(Index, Entry)>,
+        added: &[(Index, protocol::Entry<'_>)],
+        store: &mut RunStore,
+        effects: &mut Effects<'_, Self>,
+    ) {
+        for (index, entry) in added {
+            store.record_entry(self.node, EntryPlace::Retained(*index), entry);
+            kept.push((*index, decode_entry(entry)));
+        }
+        effects.retain(self.retained.insert(kept).iter().copied());
     }
 
     /// Saves the state machine's state as `name`. With a `timer`, that happens in the background, and ends when it fires.
