@@ -122,7 +122,9 @@ fn fail_fast_stops_at_the_same_seed_for_any_threads() {
 #[test]
 fn every_format_shows_the_failure() {
     let project = Project::new("formats", "omits-field");
-    let ndjson = project.run(&["test", "--profile=ci", "--budget=900000", "-q", "--format", "ndjson"], 1);
+    project.set_machine("omits-field", "[profile.whole]\nmachine_runs = 150");
+    let ndjson =
+        project.run(&["test", "--profile=whole", "-k", "machine/replicas", "-q", "--format", "ndjson"], 1);
     let lines = ndjson.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     assert_eq!(lines.filter(|line| line["line"] == "machine" && line["failures"][0]["runs"] != 0).count(), 1);
     let junit = project.read("reports/latest/junit.xml");
@@ -135,7 +137,7 @@ fn every_format_shows_the_failure() {
         "whitewater replay reports/failures/machine-",
     );
     assert_contains(
-        &project.run(&["test", "--format", "github"], 1),
+        &project.run(&["test", "--profile=whole", "-k", "machine/replicas", "--format", "github"], 1),
         "::error title=whitewater%3A state machine",
     );
     project.run(&["report", "reports"], 0);

@@ -105,7 +105,8 @@ fn results_are_equal_for_any_threads_and_shards() {
         project.summary()["store"].clone()
     };
     // The default profile stops at its first failure, unless it runs as a shard.
-    let test = ["test", "--profile=ci", "--budget=225000", "--only", "store/crash"];
+    project.set_store("wal+no-checksum", 12, "[profile.whole]\nstore_runs = 12");
+    let test = ["test", "--profile=whole", "--only", "store/crash"];
     let whole = results(&[&test[..], &["-j", "1"]].concat(), 1);
     fs::remove_dir_all(project.path().join("whitewater-regressions")).unwrap();
     for shard in ["1", "2"] {
