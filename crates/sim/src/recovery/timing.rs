@@ -139,7 +139,12 @@ impl Timing<'_> {
     /// By how much the rivals of `leader` are ahead of `node`: with a faster clock, or with a copy of a vote request that
     /// restarts its timer. A voter that is behind may refuse `leader` for the sake of a rival that it has just heard.
     fn head_start_over(&self, node: NodeId, leader: NodeId) -> Nanos {
-        let max_timeout = |node| self.on_clock_of(node, self.view.plan.timing.election_timeout_max);
+        let timeout = self.view.plan.timing.election_timeout_max;
+        // No control run can remove the scenario's own `clock`, so shorter latencies would get the credit for that.
+        let drifting_nodes = self.view.faults.standing(NodeFault::DRIFT);
+        let max_timeout = |node: NodeId| {
+            if drifting_nodes & node.bit() == 0 { timeout } else { self.on_clock_of(node, timeout) }
+        };
         let head_start = |rival| {
             let delay = |leg| self.view.environment.network.delays.median(rival, node, &[leg]).unwrap_or(0);
             let lateness_of_copy = if self.without == Some(Relief::Duplicates) {
