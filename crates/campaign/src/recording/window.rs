@@ -142,8 +142,9 @@ pub(crate) fn measure_behind(kind: ExpectationKind) -> Option<Measure> {
     const OUTAGES: Measure = Measure::Unavailability;
     if let ExpectationKind::Percentile(measure) = kind {
         return Some(match measure {
-            Measure::Throughput | Measure::Downtime | Measure::LongestOutage => OUTAGES,
+            Measure::Throughput | Measure::Downtime => OUTAGES,
             Measure::UnansweredRequests
+            | Measure::LongestOutage
             | Measure::LeaderChanges
             | Measure::Terms
             | Measure::MessagesPerRequest

@@ -187,7 +187,9 @@ impl RunMetrics {
             (Measure::FailoverTime, self.leadership.failovers.longest.as_ref()),
             (Measure::ReplacementTime, self.leadership.replacements.longest.as_ref()),
             (Measure::CommitLatency, self.outages.latencies.longest.as_ref()),
-            (Measure::Unavailability, Some(&self.outages.longest_outage).filter(|outage| !outage.is_empty())),
+            (Measure::Unavailability, self.outages.outages.longest.as_ref()),
+            // This one may be below the threshold of an outage, and then explains no other measure.
+            (Measure::LongestOutage, Some(&self.outages.longest_outage).filter(|outage| !outage.is_empty())),
             (Measure::UnansweredRequests, self.outages.unanswered.longest.as_ref()),
             (Measure::TransferTime, self.transfers.periods.iter().max_by_key(length)),
             (Measure::ChangeTime, self.changes.iter().max_by_key(length)),

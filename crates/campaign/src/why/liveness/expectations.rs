@@ -194,13 +194,18 @@ impl Explainer<'_> {
         let recording = self.recording;
         let Some(period) = recording.periods.longest.get(&measure) else { return false };
         let length = format_millis(period.end - period.start);
-        let is_of_clients =
-            matches!(measure, Measure::Unavailability | Measure::CommitLatency | Measure::UnansweredRequests);
+        let is_of_clients = matches!(
+            measure,
+            Measure::Unavailability
+                | Measure::LongestOutage
+                | Measure::CommitLatency
+                | Measure::UnansweredRequests
+        );
         let request = SlowRequest::during(recording, period).filter(|_| is_of_clients);
         let name = request.as_ref().map(|request| format!(", {}", request.describe(self.verdict)));
         let name = name.unwrap_or_default();
         let is_shown = self.show_period(period, || match measure {
-            Measure::Unavailability | Measure::Throughput => {
+            Measure::Unavailability | Measure::LongestOutage | Measure::Throughput => {
                 format!(
                     "from here on, a client waits and no write is acknowledged for {length}: {}",
                     describe_outage(recording, period)
@@ -229,7 +234,6 @@ impl Explainer<'_> {
             }
             Measure::FailedTransfers => "the first transfer that fails begins here".to_owned(),
             Measure::Downtime
-            | Measure::LongestOutage
             | Measure::LeaderChanges
             | Measure::Terms
             | Measure::MessagesPerRequest

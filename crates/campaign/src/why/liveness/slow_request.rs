@@ -73,8 +73,10 @@ impl<'a> SlowRequest<'a> {
         let response = later().find(|record| {
             is_about(record, RecordKind::Replied, id) || is_about(record, RecordKind::Refused, id)
         });
+        // Another request's answer can end the period, so this one's may come after it.
+        let is_answered = || records[pos..].iter().any(|record| is_about(record, RecordKind::Answered, id));
         let outcome = match response {
-            Some(record) if record.what == RecordKind::Refused && self.count(RecordKind::Answered) == 0 => {
+            Some(record) if record.what == RecordKind::Refused && !is_answered() => {
                 format!("refuses it {}, so it stays unanswered", after(record))
             }
             Some(record) if record.what == RecordKind::Refused => format!("refuses it {}", after(record)),
