@@ -267,12 +267,12 @@ fn determinism_check_repeats_first_run_and_one_percent_of_others() {
 #[test]
 fn first_seeds_of_a_budgeted_campaign_are_repeated_after_its_last_run_and_after_a_resumption() {
     let jobs = Vec::from_iter(
-        ["1..5", "20..20"]
+        ["20..20", "1..5"]
             .map(|seeds| Job { estimated_steps: Some(10), ..new_job(seeds, MOCK_RUNNER_FACTORY) }),
     );
-    let start = |threads, finished| {
+    let start = |finished| {
         let listener = Arc::new(MemoryCapsuleStore::default());
-        let campaign = Fuzz::resume(jobs.clone(), fuzz_options(threads, "1/1"), listener, finished);
+        let campaign = Fuzz::resume(jobs.clone(), fuzz_options(1, "1/1"), listener, finished);
         while !campaign.is_finished() {
             thread::park_timeout(Duration::from_secs(60));
         }
@@ -281,12 +281,12 @@ fn first_seeds_of_a_budgeted_campaign_are_repeated_after_its_last_run_and_after_
     let counts = |results: Results| {
         Vec::from_iter(results.summaries.iter().map(|summary| (summary.repeated, summary.differing)))
     };
-    let campaign = start(1, ResumeState::default());
+    let campaign = start(ResumeState::default());
     let Results { summaries, groups, .. } = campaign.partial_results();
     assert!(summaries.iter().all(|summary| summary.is_complete() && summary.repeated == 0));
     // The digest of seed 20 depends on the runs before it.
-    assert_eq!(counts(campaign.results()), [(1, 0), (1, 1)]);
-    assert_eq!(counts(start(3, ResumeState { summaries, groups }).results()), [(1, 0), (1, 1)]);
+    assert_eq!(counts(campaign.results()), [(1, 1), (1, 0)]);
+    assert_eq!(counts(start(ResumeState { summaries, groups }).results()), [(1, 1), (1, 0)]);
 }
 
 #[test]

@@ -76,13 +76,16 @@ fn faults_without_effect() -> Vec<Case> {
 }
 
 fn broken_cases() -> Vec<Case> {
-    let variants = r#""variants": { "default": {}, "Far away": { "latency": "40ms-60ms" } }"#;
+    // Only this variant may fail, because `test` stops at its first failure.
+    let bound = latency_bound(100, "70ms");
+    let variants =
+        format!(r#""variants": {{ "default": {{}}, "Far away": {{ "latency": "40ms-60ms", {bound} }} }}"#);
     let sometimes = r#""expect": [{ "sometimes": "term >= 1000" }]"#;
     let transfer = r#""timeline": [{ "at": "1s", "do": { "transfer": { "to": "n2" } } }]"#;
     let never_due = r#""settle": false, "timeline": [{ "at": "1s", "id": "crash", "do": { "crash": { "node": "n1" } } }],
         "expect": [{ "eventually": "term >= 1000 within 30s of crash" }]"#;
     let mut cases = vec![
-        in_scenario("variant", format!("{variants}, {}", latency_bound(100, "70ms")), ("variant", "Far away")),
+        in_scenario("variant", variants, ("variant", "Far away")),
         in_scenario("sometimes", sometimes.to_owned(), ("expectation", "1000")),
         in_scenario("rare", format!("{CHAOS}, {sometimes}"), ("expectation", "1000")),
         in_scenario("bound", format!("{CHAOS}, {}", latency_bound(99, "1ms")), ("expectation", "p99 at most")),

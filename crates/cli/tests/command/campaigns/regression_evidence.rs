@@ -109,7 +109,7 @@ fn regression_of_an_edited_scenario_is_judged_by_the_current_expectations() {
     let write = |fields: Value| project.write("mine.json", &scenario(fields).to_string());
     write(json!({ "timeline": crash, "expect": [bound("100ms")] }));
     // The word is in the name of the file, but not in that of the scenario.
-    project.run(&["test", "-k", "mine", "--budget", "1"], 3);
+    project.run(&["test", "-k", "mine", "--profile", "ci", "--budget", "1"], 3);
     write(
         json!({ "timeline": crash, "expect": [{ "leader_within": "1s" }, bound("100000us")], "measure": ["terms"] }),
     );

@@ -28,8 +28,11 @@ fn run_json(folder: &Path, command_line: &str) -> Value {
 fn merged_shards_equal_an_unsharded_run() {
     for (bug_flag, expected_code) in [("", 0), (" --bug forgets-vote", 1)] {
         let folder = temp_dir("suite-shards");
-        let command_line =
-            format!("test --no-project -k small -k reads --budget 100000 --no-shrink{bug_flag}");
+        // The default profile stops at its first failure, unless it runs as a shard.
+        let profile = if expected_code == 0 { "default" } else { "ci" };
+        let command_line = format!(
+            "test --no-project --profile {profile} -k small -k reads --budget 100000 --no-shrink{bug_flag}"
+        );
         for shard in 1..=2 {
             run_cli(&folder, &format!("{command_line} -j3 --shard {shard}/2 --report-dir shards/{shard}"));
         }

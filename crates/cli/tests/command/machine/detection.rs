@@ -236,8 +236,8 @@ fn pass_without_evidence_is_incomplete() {
 #[test]
 #[ignore = "slow"]
 fn hangs_fail_their_runs_and_then_stop_the_test() {
-    let text =
-        Project::new("hangs", "hangs").run(&["test", "--step-timeout", "2s", "--no-shrink", "-j", "3"], 1);
+    let text = Project::new("hangs", "hangs")
+        .run(&["test", "--profile=whole", "--step-timeout", "2s", "--no-shrink", "-j", "3"], 1);
     assert_contains(&text, "FAIL apply hangs (panicked), 3 runs");
     assert_contains(&text, "did not respond within 2 s");
     assert_contains(&text, "stopped after 3 hangs");

@@ -25,7 +25,9 @@ impl Project {
     /// Rewrites the project file. `extra` goes below the line `machine`.
     fn set_machine(&self, variants: &str, extra: &str) {
         // These scenarios have tests of their own.
-        let profile = "[profile.default]\nmachine_runs = 150\nskip = ['machine/clock', 'machine/long-log', 'machine/disk', 'machine/rolling']";
+        let runs = "machine_runs = 150\nskip = ['machine/clock', 'machine/long-log', 'machine/disk', 'machine/rolling']";
+        // The profile `whole` goes on after a failure.
+        let profile = format!("[profile.whole]\n{runs}\n[profile.default]\n{runs}");
         self.write(
             "whitewater.toml",
             &format!("machine = '{}'\n{extra}\n{profile}\n", queue::program(variants)),

@@ -91,7 +91,10 @@ fn report_is_the_same_for_any_threads_and_shards() {
         let project = Project::new(&format!("shards-{variants}"), variants);
         for shard in ["1", "2", "3"] {
             // One shard cannot know that the others lack evidence too.
-            project.run(&["test", "--shard", &format!("{shard}/3"), "--report-dir", shard], exit % 3);
+            project.run(
+                &["test", "--profile=whole", "--shard", &format!("{shard}/3"), "--report-dir", shard],
+                exit % 3,
+            );
         }
         assert_contains(
             &project.run(&["merge", "1", "3"], if exit == 1 { 1 } else { 3 }),
@@ -101,7 +104,7 @@ fn report_is_the_same_for_any_threads_and_shards() {
         let merged = project.read("reports/latest/summary.json");
         for threads in ["1", "4"] {
             _ = std::fs::remove_dir_all(project.path().join("whitewater-regressions"));
-            project.run(&["test", "-j", threads], exit);
+            project.run(&["test", "--profile=whole", "-j", threads], exit);
             assert_eq!(project.read("reports/latest/summary.json"), merged, "{variants}");
         }
     }
@@ -122,9 +125,7 @@ fn fail_fast_stops_at_the_same_seed_for_any_threads() {
 #[test]
 fn every_format_shows_the_failure() {
     let project = Project::new("formats", "omits-field");
-    project.set_machine("omits-field", "[profile.whole]\nmachine_runs = 150");
-    let ndjson =
-        project.run(&["test", "--profile=whole", "-k", "machine/replicas", "-q", "--format", "ndjson"], 1);
+    let ndjson = project.run(&["test", "--profile=whole", "-q", "--format", "ndjson"], 1);
     let lines = ndjson.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     assert_eq!(lines.filter(|line| line["line"] == "machine" && line["failures"][0]["runs"] != 0).count(), 1);
     let junit = project.read("reports/latest/junit.xml");
@@ -137,7 +138,7 @@ fn every_format_shows_the_failure() {
         "whitewater replay reports/failures/machine-",
     );
     assert_contains(
-        &project.run(&["test", "--profile=whole", "-k", "machine/replicas", "--format", "github"], 1),
+        &project.run(&["test", "--profile=whole", "--format", "github"], 1),
         "::error title=whitewater%3A state machine",
     );
     project.run(&["report", "reports"], 0);

@@ -93,7 +93,7 @@ fn exit_hang_and_error_in_open_are_failures() {
         "open hangs",
     );
     let project = Project::new("cannot-open", "vote+write+cannot-open", 6);
-    let output = project.run(&["test"], 1);
+    let output = project.run(&["test", "--profile=ci"], 1);
     assert_contains(&output, "FAIL request fails without any fault");
     assert_contains(&output, "open fails: no licence in licence\n");
     assert_contains(&output, "every run would fail in the same way");
