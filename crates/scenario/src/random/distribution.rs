@@ -165,6 +165,24 @@ impl Distribution {
         self.sample(1 << 31)
     }
 
+    /// The mean of 1,024 evenly spaced samples.
+    #[must_use]
+    pub fn estimated_mean(&self) -> Nanos {
+        // Each sample is divided first, so that the sum of long durations does not overflow.
+        fn mean_of(sample: impl Fn(u64) -> Nanos) -> Nanos {
+            (0..1024).map(|i| sample((i << 22) + (1 << 21)) / 1024).sum()
+        }
+        match *self {
+            // Most runs need this case, and 64-bit products can be vectorised.
+            Self::Uniform { low, width } if width < 1 << 32 => {
+                mean_of(|bits| low + ((bits * (width + 1)) >> 32))
+            }
+            Self::Constant(_) | Self::Uniform { .. } | Self::Quantiles(_) => {
+                mean_of(|bits| self.sample(bits as u32))
+            }
+        }
+    }
+
     /// The largest possible sample.
     #[must_use]
     pub fn max(&self) -> Nanos {

@@ -73,33 +73,44 @@ impl Key {
     }
 }
 
+const KEYS_PER_BLOCK: usize = 8;
+const PURPOSE_COUNT: usize = KeyPurpose::Luck as usize + 1;
+
 /// Derives all random keys of one run from its seed.
 #[derive(Clone, Debug)]
 pub struct KeyGenerator {
-    chacha_rng: ChaCha8Rng,
+    seed: u64,
+    /// For each purpose, the ChaCha block that was derived last, and its number. A run asks for consecutive subjects.
+    last_blocks: [Option<(u64, [Key; KEYS_PER_BLOCK])>; PURPOSE_COUNT],
 }
 
 impl KeyGenerator {
     /// Creates the key generator for the run with this seed.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        let mut seed_bytes = [0; 32];
-        seed_bytes[..8].copy_from_slice(&seed.to_le_bytes());
-        Self { chacha_rng: ChaCha8Rng::from_seed(seed_bytes) }
+        Self { seed, last_blocks: [None; PURPOSE_COUNT] }
     }
 
     /// Derives the random key for `purpose` and `subject_id` (the ID of a node, link or client).
     #[must_use]
-    pub fn key(&self, purpose: KeyPurpose, subject_id: u64) -> Key {
-        let mut chacha_rng = self.chacha_rng.clone();
-        chacha_rng.set_stream(purpose as u64);
-        chacha_rng.set_word_pos(u128::from(subject_id) * 2);
-        Key(chacha_rng.next_u64())
+    pub fn key(&mut self, purpose: KeyPurpose, subject_id: u64) -> Key {
+        let block_number = subject_id / KEYS_PER_BLOCK as u64;
+        let last_block = &mut self.last_blocks[purpose as usize];
+        last_block.take_if(|(number, _)| *number != block_number);
+        let (_, keys) = last_block.get_or_insert_with(|| {
+            let mut seed_bytes = [0; 32];
+            seed_bytes[..8].copy_from_slice(&self.seed.to_le_bytes());
+            let mut chacha_rng = ChaCha8Rng::from_seed(seed_bytes);
+            chacha_rng.set_stream(purpose as u64);
+            chacha_rng.set_word_pos(u128::from(block_number) * 2 * KEYS_PER_BLOCK as u128);
+            (block_number, std::array::from_fn(|_| Key(chacha_rng.next_u64())))
+        });
+        keys[subject_id as usize % KEYS_PER_BLOCK]
     }
 
     /// Derives the random key for messages sent from one node to another.
     #[must_use]
-    pub fn link_key(&self, from: NodeId, to: NodeId) -> Key {
+    pub fn link_key(&mut self, from: NodeId, to: NodeId) -> Key {
         self.key(KeyPurpose::Link, (from.slot() << 8 | to.slot()) as u64)
     }
 }
@@ -185,8 +196,21 @@ mod tests {
     }
 
     #[test]
+    fn key_is_the_word_pair_at_its_position_in_the_stream_whatever_was_derived_before() {
+        let mut keys = KeyGenerator::new(0);
+        for subject_id in [0, 1, 7, 8, 3, 256, 257, 9, 0] {
+            for purpose in [KeyPurpose::Link, KeyPurpose::Luck] {
+                let mut stream = ChaCha8Rng::from_seed([0; 32]);
+                stream.set_stream(purpose as u64);
+                stream.set_word_pos(u128::from(subject_id) * 2);
+                assert_eq!(keys.key(purpose, subject_id), Key(stream.next_u64()));
+            }
+        }
+    }
+
+    #[test]
     fn random_numbers_for_a_fixed_seed_match_golden_values() {
-        let key_generator = KeyGenerator::new(42);
+        let mut key_generator = KeyGenerator::new(42);
         let draws: Vec<u64> =
             (0..3).map(|address| key_generator.link_key(NodeId(0), NodeId(1)).draw(address)).collect();
         assert_eq!(draws, GOLDEN_DRAWS, "the meaning of seeds changed: every capsule ever written is void");

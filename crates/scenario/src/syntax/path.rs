@@ -3,6 +3,7 @@
 //! A path locates errors, and also determines the random number used to sample the value at that
 //! path. Each path borrows its parent from the stack, so building one does not allocate.
 
+use core::fmt::NumBuffer;
 use std::fmt;
 
 /// The path to a value in a JSON document, stored as the parent's path plus a field name or list index.
@@ -50,11 +51,26 @@ impl<'a> JsonPath<'a> {
 
     /// Every seed needs the text of dozens of paths, so this avoids nested formatting and a growing string.
     pub(crate) fn text(&self) -> String {
+        let mut text = String::with_capacity(64);
+        self.append_to(&mut text);
+        text
+    }
+
+    fn append_to(&self, text: &mut String) {
         match self {
-            Self::Root => String::with_capacity(64),
-            Self::Field(root @ JsonPath::Root, name) => root.text() + name,
-            Self::Field(parent, name) => parent.text() + "." + name,
-            Self::Item(parent, index) => parent.text() + "[" + &index.to_string() + "]",
+            Self::Root => {}
+            Self::Field(JsonPath::Root, name) => text.push_str(name),
+            Self::Field(parent, name) => {
+                parent.append_to(text);
+                text.push('.');
+                text.push_str(name);
+            }
+            Self::Item(parent, index) => {
+                parent.append_to(text);
+                text.push('[');
+                text.push_str(index.format_into(&mut NumBuffer::new()));
+                text.push(']');
+            }
         }
     }
 }

@@ -148,7 +148,7 @@ impl Clients {
         plans: &[ClientPlan],
         retries: ClientRetries,
         node_count: u8,
-        keys: &KeyGenerator,
+        keys: &mut KeyGenerator,
     ) {
         self.workload_retries = retries;
         self.exited_nodes = 0;
@@ -166,7 +166,7 @@ impl Clients {
 
     /// Adds the workload clients of every client plan and returns their IDs. Stops all existing
     /// clients, so that they send no more requests.
-    pub(crate) fn start_workload_clients(&mut self, keys: &KeyGenerator) -> Range<u32> {
+    pub(crate) fn start_workload_clients(&mut self, keys: &mut KeyGenerator) -> Range<u32> {
         self.first_active_client = self.count();
         for plan_index in 0..self.plans.len() {
             for _ in 0..self.plans[plan_index].count {
@@ -288,7 +288,7 @@ impl Clients {
         &mut self,
         timeout: Nanos,
         now: Nanos,
-        keys: &KeyGenerator,
+        keys: &mut KeyGenerator,
     ) -> NewOperation {
         let client = self.add_client(ClientKind::LivenessWriter(timeout), keys);
         self.start_write(client, now)
@@ -300,7 +300,7 @@ impl Clients {
         node: NodeId,
         is_read: bool,
         now: Nanos,
-        keys: &KeyGenerator,
+        keys: &mut KeyGenerator,
     ) -> NewOperation {
         let client = self.add_client(ClientKind::Probe, keys);
         self.clients[client as usize].presumed_leader = node;
@@ -334,7 +334,7 @@ impl Clients {
         &mut self,
         to: NodeId,
         now: Nanos,
-        keys: &KeyGenerator,
+        keys: &mut KeyGenerator,
     ) -> NewOperation {
         let client = match self.scripted_writer {
             Some(client) => client,
@@ -403,7 +403,7 @@ impl Clients {
         self.first_active_client = u32::MAX;
     }
 
-    fn add_client(&mut self, kind: ClientKind, keys: &KeyGenerator) -> u32 {
+    fn add_client(&mut self, kind: ClientKind, keys: &mut KeyGenerator) -> u32 {
         let client_id = self.clients.len() as u32;
         let rng_key = keys.key(KeyPurpose::Client, u64::from(client_id));
         let presumed_leader =

@@ -15,7 +15,7 @@ impl Clients {
         request_kind: ScriptedRequest,
         to: NodeId,
         now: Nanos,
-        keys: &KeyGenerator,
+        keys: &mut KeyGenerator,
     ) -> Option<NewOperation> {
         let existing_client =
             self.clients.iter().position(|client| client.kind == ClientKind::Scripted(scripted_client_id));

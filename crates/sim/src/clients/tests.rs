@@ -10,7 +10,7 @@ const MS: Nanos = 1_000_000;
 fn new_clients(make_pacing: fn(Distribution) -> ClientPacing) -> Clients {
     let mut clients = Clients::default();
     let plan = ClientPlan { pace: make_pacing(Distribution::constant(10 * MS)), ..ClientPlan::writers(2, 1) };
-    clients.reset(&[plan], ClientRetries::OnTimeout, 3, &KeyGenerator::new(1));
+    clients.reset(&[plan], ClientRetries::OnTimeout, 3, &mut KeyGenerator::new(1));
     clients
 }
 
@@ -106,7 +106,7 @@ fn only_liveness_check_client_retries_after_clients_are_stopped() {
     assert!(clients.start_next_operation(0, 0).is_none());
     assert_eq!(clients.check_timeout(command.client(), 500 * MS), TimeoutAction::Idle);
     let liveness_check_command =
-        clients.start_liveness_write(100 * MS, 0, &KeyGenerator::new(1)).request.command;
+        clients.start_liveness_write(100 * MS, 0, &mut KeyGenerator::new(1)).request.command;
     clients.arm_timeout(liveness_check_command);
     assert!(matches!(
         clients.check_timeout(liveness_check_command.client(), 5_000 * MS),
@@ -154,7 +154,7 @@ fn search_for_leader(nodes: &[Behaviour], seed: u64, limit: Nanos) -> Vec<(Nanos
     let mut clients = Clients::default();
     let plan =
         ClientPlan { pace: ClientPacing::Think(Distribution::constant(MS)), ..ClientPlan::writers(1, 1) };
-    clients.reset(&[plan], ClientRetries::Backoff, nodes.len() as u8, &KeyGenerator::new(seed));
+    clients.reset(&[plan], ClientRetries::Backoff, nodes.len() as u8, &mut KeyGenerator::new(seed));
     let Request { command, mut to, .. } = start_operation(&mut clients, 0, 0).request;
     let (mut now, mut attempts, mut timers) = (0, Vec::new(), BTreeSet::new());
     loop {

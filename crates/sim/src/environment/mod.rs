@@ -226,7 +226,7 @@ impl Environment {
         (self.lease_status, self.committed_membership) = (LeaseStatus::Off, None);
         self.lost_state = LostState::default();
         self.queue.reset();
-        self.network.reset(node_count, &plan.network, &self.keys);
+        self.network.reset(node_count, &plan.network, &mut self.keys);
         self.connections.reset(node_count, plan.network.is_ordered());
         self.interceptor.reset();
         self.slowdowns.end(|_| true);
@@ -234,8 +234,8 @@ impl Environment {
         for node_index in 0..node_count {
             let id = NodeId(node_index as u8);
             match self.processes.get_mut(node_index) {
-                Some(process) => process.reset(id, &self.keys),
-                None => self.processes.push(Process::new(id, &self.keys)),
+                Some(process) => process.reset(id, &mut self.keys),
+                None => self.processes.push(Process::new(id, &mut self.keys)),
             }
             let clock_rng_key = self.keys.key(KeyPurpose::Clock, u64::from(id.0));
             self.processes[node_index].clock = Clock::new(&plan.clock, clock_rng_key);
@@ -253,7 +253,7 @@ impl Environment {
         self.messages.iter_mut().for_each(|envelope| envelope.info.entries = 0);
         self.requests.reset();
         self.responses.reset();
-        self.clients.reset(&plan.clients, plan.client_retries, plan.nodes, &self.keys);
+        self.clients.reset(&plan.clients, plan.client_retries, plan.nodes, &mut self.keys);
         self.clients.attach(&plan.geography.clients);
         self.client_routes = plan_routes(&plan.geography, plan.nodes);
         self.timing = plan.timing;
@@ -326,8 +326,8 @@ impl Environment {
 
     fn mean_latencies(&self) -> (Nanos, Nanos) {
         let slowest_link_latency =
-            || self.network.link_plans().map(|plan| estimate_mean(&plan.latency)).max().unwrap_or(0);
-        *self.mean_latency_cache.get_or_init(|| (slowest_link_latency(), estimate_mean(&self.sync_latency)))
+            || self.network.link_plans().map(|plan| plan.latency.estimated_mean()).max().unwrap_or(0);
+        *self.mean_latency_cache.get_or_init(|| (slowest_link_latency(), self.sync_latency.estimated_mean()))
     }
 
     /// Adds a record about a node to the trace.
@@ -528,13 +528,6 @@ impl Environment {
         self.digest.add_words(index << 8 | u64::from(node.0), hash);
         self.trace.record(at, RecordKind::Applied, command_trace_detail(command, index));
     }
-}
-
-/// Estimates the mean of a distribution from 1,024 evenly spaced draws.
-pub(crate) fn estimate_mean(distribution: &Distribution) -> Nanos {
-    let evenly_spaced_draws = (0..1024_u32).map(|i| (i << 22) + (1 << 21));
-    // Divide before adding, so that the sum of long latencies does not overflow.
-    evenly_spaced_draws.map(|bits| distribution.sample(bits) / 1024).fold(0, Nanos::saturating_add)
 }
 
 /// Encodes a command as a trace record's `RecordDetail`: `a` is the client ID plus 1, `b` is the serial

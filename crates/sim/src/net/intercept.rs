@@ -367,12 +367,19 @@ impl Interceptor {
 
     /// Returns true if the link between the two nodes is unusable for Raft: all messages, or all
     /// messages of a kind that the system needs, are dropped, held or delayed for too long.
+    #[inline]
     pub(crate) fn makes_link_unusable(
         &self,
         from: NodeId,
         to: NodeId,
         criteria: LinkBlockingCriteria<'_>,
     ) -> bool {
+        // The recovery check asks this for every link after each step, and mostly no fault is left.
+        let has_faults = !self.is_idle() || !self.late_message_faults.active_faults.is_empty();
+        has_faults && self.any_fault_disrupts_link(from, to, criteria)
+    }
+
+    fn any_fault_disrupts_link(&self, from: NodeId, to: NodeId, criteria: LinkBlockingCriteria<'_>) -> bool {
         self.blocks_all_messages(from, to)
             || self.active_interceptions.iter().any(|interception| {
                 interception.drops_or_holds() && interception.disrupts_link(from, to, criteria)

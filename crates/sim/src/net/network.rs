@@ -87,7 +87,7 @@ pub(crate) struct Network {
 
 impl Network {
     /// Resets to a healthy network of `node_count` nodes.
-    pub(crate) fn reset(&mut self, node_count: usize, plan: &NetworkPlan, keys: &KeyGenerator) {
+    pub(crate) fn reset(&mut self, node_count: usize, plan: &NetworkPlan, keys: &mut KeyGenerator) {
         self.node_count = node_count;
         self.random_faults_stopped = false;
         self.delays.stop();
@@ -445,7 +445,7 @@ mod tests {
         network.reset(
             node_count,
             &NetworkPlan { all: plan, links: Vec::new(), asymmetry: Chance::NEVER },
-            &KeyGenerator::new(5),
+            &mut KeyGenerator::new(5),
         );
         network
     }
@@ -525,13 +525,13 @@ mod tests {
 
     #[test]
     fn last_matching_link_override_wins() {
-        let keys = KeyGenerator::new(5);
+        let mut keys = KeyGenerator::new(5);
         let links = vec![(0b001, 0b110, lossy_link_plan(0)), (0b001, 0b100, lossy_link_plan(1_000_000_000))];
         let mut net = Network::default();
         net.reset(
             3,
             &NetworkPlan { all: lossy_link_plan(1_000_000_000), links, asymmetry: Chance::NEVER },
-            &keys,
+            &mut keys,
         );
         assert!(matches!(send_many(&mut net, 0, 1, 1)[..], [SendOutcome::Arrives { .. }]));
         assert_eq!(send_many(&mut net, 0, 2, 1), [SendOutcome::Lost]);
@@ -605,7 +605,7 @@ mod tests {
 
     #[test]
     fn each_link_direction_has_its_own_random_stream() {
-        let keys = KeyGenerator::new(9);
+        let mut keys = KeyGenerator::new(9);
         assert_ne!(keys.link_key(NodeId(0), NodeId(1)), keys.link_key(NodeId(1), NodeId(0)));
         assert_ne!(keys.link_key(NodeId(0), NodeId(1)), keys.key(KeyPurpose::Disk, 1));
     }

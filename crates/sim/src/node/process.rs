@@ -249,7 +249,7 @@ pub(crate) fn running_nodes(processes: &[Process]) -> u64 {
 
 impl Process {
     /// A process that has never run.
-    pub(crate) fn new(node: NodeId, keys: &KeyGenerator) -> Self {
+    pub(crate) fn new(node: NodeId, keys: &mut KeyGenerator) -> Self {
         Self {
             is_up: false,
             is_paused: false,
@@ -279,7 +279,7 @@ impl Process {
     }
 
     /// Resets the process for another run, reusing the existing allocations.
-    pub(crate) fn reset(&mut self, node: NodeId, keys: &KeyGenerator) {
+    pub(crate) fn reset(&mut self, node: NodeId, keys: &mut KeyGenerator) {
         let mut old_process = std::mem::replace(self, Self::new(node, keys));
         old_process.deferred_effects.clear();
         old_process.inbox.clear();
@@ -406,7 +406,7 @@ mod tests {
     #[test]
     fn election_timeouts_vary_and_stay_within_bounds() {
         let timing = Timing { election_timeout_min: 150, election_timeout_max: 300, ..Timing::DEFAULT };
-        let mut process = Process::new(NodeId(0), &KeyGenerator::new(3));
+        let mut process = Process::new(NodeId(0), &mut KeyGenerator::new(3));
         let mut draw_timeout = |term, role| process.draw_election_timeout(term, role, &timing);
         let timeouts: Vec<Nanos> = (0..100).map(|_| draw_timeout(1, Role::Follower)).collect();
         assert!(timeouts.iter().all(|timeout| (150..=300).contains(timeout)));
@@ -416,7 +416,7 @@ mod tests {
 
     #[test]
     fn process_set_to_crash_after_two_effects_executes_exactly_two() {
-        let mut process = Process::new(NodeId(0), &KeyGenerator::new(3));
+        let mut process = Process::new(NodeId(0), &mut KeyGenerator::new(3));
         process.effects_until_crash = Some(2);
         let executed: Vec<bool> = (0..4).map(|_| process.try_begin_effect()).collect();
         assert_eq!(executed, [true, true, false, false]);

@@ -193,9 +193,12 @@ impl EventQueue {
     }
 
     fn queued_events(&self) -> impl Iterator<Item = QueuedEvent> {
-        // Most buckets are empty, and the bitmap skips 64 of them at a time.
+        // Most buckets are empty, so only those in the bitmap are read.
         let buckets_by_word = self.bucket_heads.as_chunks::<64>().0.iter().zip(&self.occupied_buckets);
-        let list_heads = buckets_by_word.filter(|(_, word)| **word != 0).flat_map(|(heads, _)| heads);
+        let list_heads = buckets_by_word.flat_map(|(heads, &word)| {
+            let remaining_bits = iter::successors(Some(word), |bits| Some(bits & bits.wrapping_sub(1)));
+            remaining_bits.map_while(|bits| heads.get(bits.trailing_zeros() as usize))
+        });
         let wheel_events = list_heads.flat_map(|&list_head| {
             let list_node_at = |index: u32| self.list_nodes.get(index as usize);
             iter::successors(list_node_at(list_head), move |node| list_node_at(node.next))

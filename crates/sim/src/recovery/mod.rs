@@ -61,7 +61,7 @@ use crate::verdict::RecoveryOutcome;
 use crate::view::ClusterView;
 use whitewater_check::finding::Finding;
 use whitewater_check::types::{At, Command, Nanos, NodeId, Term};
-use whitewater_scenario::draws::{KeyGenerator, KeyPurpose};
+use whitewater_scenario::draws::{Key, KeyPurpose};
 use whitewater_scenario::plan::{Action, Plan};
 use whitewater_scenario::predicate::StateDependencies;
 use whitewater_scenario::text::nodes_in_mask;
@@ -441,7 +441,7 @@ pub(crate) fn may_keep_nodes_down(plan: &Plan) -> bool {
 }
 
 fn draws_bare_quorum(plan: &Plan) -> bool {
-    KeyGenerator::new(plan.seed).key(KeyPurpose::Settle, 0).draw(0) & 1 != 0
+    Key::new(plan.seed, KeyPurpose::Settle, 0).draw(0) & 1 != 0
 }
 
 /// Picks the nodes that stay up for recovery: all recoverable nodes or, in half of the runs, a
@@ -449,7 +449,7 @@ fn draws_bare_quorum(plan: &Plan) -> bool {
 /// nodes if permanent faults disconnect the chosen quorum.
 fn pick_recovery_nodes(view: &ClusterView<'_>, preferred_nodes: u64) -> u64 {
     let (recoverable_nodes, key) =
-        (view.recoverable_nodes(), view.environment.keys.key(KeyPurpose::Settle, 0));
+        (view.recoverable_nodes(), Key::new(view.plan.seed, KeyPurpose::Settle, 0));
     // With membership changes, keep all nodes, because a later configuration may need a different
     // quorum. Nodes that have lost their state already count as down. The capacity check is about
     // the nodes beyond the quorum. A node without persistence could not return to show that it catches up.

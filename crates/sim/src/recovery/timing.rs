@@ -4,7 +4,6 @@
 //! cluster will stall. It only decides whether a control run may excuse a stall.
 
 use crate::active_faults::NodeFault;
-use crate::environment::estimate_mean;
 use crate::net::delays::Leg;
 use crate::recovery::Recovery;
 use crate::recovery::controls::Relief;
@@ -25,7 +24,7 @@ const GOOD_LATENCIES_PER_TIMEOUT: Nanos = 20;
 /// Returns false for most plans, which need no control run whatever happens.
 pub(crate) fn may_need_control(plan: &Plan) -> bool {
     // The max is far cheaper than the mean.
-    may_be_bad(plan, plan.disk.sync.max()) && may_be_bad(plan, estimate_mean(&plan.disk.sync))
+    may_be_bad(plan, plan.disk.sync.max()) && may_be_bad(plan, plan.disk.sync.estimated_mean())
 }
 
 /// The same within a run.

@@ -189,7 +189,7 @@ impl<S: System> Controls for World<S> {
 
     fn start_clients(&mut self) {
         let environment = &mut self.environment;
-        for client in environment.clients.start_workload_clients(&environment.keys) {
+        for client in environment.clients.start_workload_clients(&mut environment.keys) {
             environment.schedule(
                 environment.clients.first_request_delay(client),
                 ScheduledEvent::NextClientRequest(client),
@@ -206,7 +206,8 @@ impl<S: System> Controls for World<S> {
         let environment = &mut self.environment;
         // A stage lasts a number of election timeouts, which must be enough for several attempts.
         let timeout = TEST_WRITE_TIMEOUT.min(self.plan.timing.election_timeout_max);
-        let operation = environment.clients.start_liveness_write(timeout, environment.now, &environment.keys);
+        let operation =
+            environment.clients.start_liveness_write(timeout, environment.now, &mut environment.keys);
         environment.record_invocation(&operation);
         environment.send_request(operation.request);
         operation.request.command
@@ -219,7 +220,7 @@ impl<S: System> Controls for World<S> {
             request
         } else {
             let operation =
-                environment.clients.start_probe_request(node, true, environment.now, &environment.keys);
+                environment.clients.start_probe_request(node, true, environment.now, &mut environment.keys);
             environment.record_invocation(&operation);
             operation.request
         };
@@ -232,8 +233,12 @@ impl<S: System> Controls for World<S> {
         environment.clients.request_tracker.burst.clear();
         environment.clients.request_tracker.installed_since_burst = 0;
         for &(node, is_read) in requests {
-            let operation =
-                environment.clients.start_probe_request(node, is_read, environment.now, &environment.keys);
+            let operation = environment.clients.start_probe_request(
+                node,
+                is_read,
+                environment.now,
+                &mut environment.keys,
+            );
             let request = operation.request;
             environment.clients.request_tracker.burst.push(BurstRequest { request, has_response: false });
             environment.record_invocation(&operation);

@@ -142,7 +142,7 @@ impl<S: System> World<S> {
         if lacks_persistence::<S>() {
             environment.count_memory_as_disk();
         }
-        let timeline = Timeline::new(&plan, &environment.keys);
+        let timeline = Timeline::new(&plan, &mut environment.keys);
         timeline.message_triggers.subscribe(&mut environment.interceptor);
         let mut replicas = Vec::new();
         replicas.resize_with(usize::from(plan.nodes), || None);
@@ -151,7 +151,7 @@ impl<S: System> World<S> {
             replicas,
             timeline,
             faults: ActiveFaults::new(!plan.compose_faults),
-            nemesis: Nemesis::new(&plan, &environment.keys),
+            nemesis: Nemesis::new(&plan, &mut environment.keys),
             expectation_watcher: ExpectationWatcher::new(&plan),
             monitors: Monitors::new(&plan),
             recovery: None,

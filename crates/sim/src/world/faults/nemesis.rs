@@ -53,7 +53,7 @@ struct FaultRuleState {
 }
 
 impl Nemesis {
-    pub(crate) fn new(plan: &Plan, keys: &KeyGenerator) -> Self {
+    pub(crate) fn new(plan: &Plan, keys: &mut KeyGenerator) -> Self {
         let rule_states = plan.chaos.iter().enumerate().map(|(rule_index, rule)| {
             let key = keys.key(KeyPurpose::Nemesis, rule_index as u64);
             let weights = rule.pick.iter().map(|choice| choice.weight).collect();

@@ -243,7 +243,8 @@ impl<S: System> World<S> {
     /// Sends a write to `node` for a scenario's `Action::Request`.
     pub(crate) fn send_scripted_write(&mut self, node: NodeId) {
         let environment = &mut self.environment;
-        let operation = environment.clients.start_scripted_write(node, environment.now, &environment.keys);
+        let operation =
+            environment.clients.start_scripted_write(node, environment.now, &mut environment.keys);
         environment.record_invocation(&operation);
         self.expectation_watcher.completions.record_command_sent(operation.request.command);
         // A request to a crashed node is lost, but stays in the history as unanswered.
@@ -269,7 +270,7 @@ impl<S: System> World<S> {
             request,
             node,
             environment.now,
-            &environment.keys,
+            &mut environment.keys,
         );
         let Some(operation) = new_operation else { return false };
         match request {

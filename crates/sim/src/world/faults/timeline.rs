@@ -54,7 +54,7 @@ pub(crate) struct Timeline {
 }
 
 impl Timeline {
-    pub(crate) fn new(plan: &Plan, keys: &KeyGenerator) -> Self {
+    pub(crate) fn new(plan: &Plan, keys: &mut KeyGenerator) -> Self {
         let key = keys.key(KeyPurpose::Timeline, 0);
         let action_states = vec![ActionState::Pending; plan.timeline.len()];
         let blocked_reasons = vec![None; plan.timeline.len()];
