@@ -12,6 +12,9 @@ use whitewater_report::unchecked_in_run;
 use whitewater_report::{events, exemptions};
 use whitewater_systems::SystemEntry;
 
+/// Each write to a stream is a system call.
+const LINES_PER_WRITE: usize = 256;
+
 /// Runs the `whitewater export` subcommand.
 pub(crate) fn export(
     args: &ExportArgs,
@@ -29,8 +32,10 @@ pub(crate) fn export(
     let view = recorded_run.view();
     match args.form {
         ExportFormat::Ndjson => {
-            events::lines_with_state(view.subject, view.verdict, view.recording)
-                .for_each(|line| output.write_text(&line));
+            let mut lines = events::lines_with_state(view.subject, view.verdict, view.recording).peekable();
+            while lines.peek().is_some() && !output.is_closed() {
+                output.write_text(&lines.by_ref().take(LINES_PER_WRITE).collect::<String>());
+            }
         }
         ExportFormat::ChromeTrace => chrome::chunks(&view).for_each(|chunk| output.write_text(&chunk)),
         ExportFormat::Svg => output.write_text(&svg::picture(&view)),

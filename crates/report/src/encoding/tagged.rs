@@ -30,7 +30,11 @@ pub(crate) struct TaggedDocument<T> {
 
 /// Serializes a value as one line of JSON with a trailing newline.
 pub(crate) fn json_line(value: &impl Serialize) -> String {
-    serde_json::to_string(value).expect("keys are strings and values are finite") + "\n"
+    // A trace has millions of lines, and most would outgrow serde_json's own buffer.
+    let mut line = Vec::with_capacity(512);
+    serde_json::to_writer(&mut line, value).expect("keys are strings and values are finite");
+    line.push(b'\n');
+    String::from_utf8(line).expect("JSON is UTF-8")
 }
 
 /// Serializes a value as an indented JSON document with a trailing newline.

@@ -45,7 +45,7 @@ impl<'a> RunHeader<'a> {
 
 /// The JSON form of one trace record.
 #[derive(Debug, Serialize)]
-struct EventJson {
+struct EventJson<'a> {
     line: &'static str,
     time_ns: u64,
     step: u32,
@@ -57,7 +57,7 @@ struct EventJson {
     #[serde(skip_serializing_if = "Option::is_none")]
     text: Option<String>,
     #[serde(flatten)]
-    full: StateFields,
+    full: StateFields<'a>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     log_lines: Vec<String>,
 }
@@ -156,7 +156,7 @@ fn event_json(
     timeline: &[TimelineEntry],
     links: &mut LinkState,
     known: AppendFields,
-) -> EventJson {
+) -> EventJson<'static> {
     let record = &records[record_index];
     links.apply(record_index, record);
     let (name, fields) = event_name_and_fields(record, links, known);

@@ -19,7 +19,7 @@ use whitewater_sim::trace::{Record, RecordKind};
 /// The Raft state (term, vote, log and commit index) added to one event of a JSON trace. Fields
 /// that the system under test did not report are omitted.
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct StateFields {
+pub(crate) struct StateFields<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     current_term: Option<Term>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -32,9 +32,9 @@ pub(crate) struct StateFields {
     #[serde(skip_serializing_if = "Option::is_none")]
     log: Option<Vec<LogEntryJson>>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    removed: Option<Vec<LogEntryJson>>,
+    removed: Option<&'a Vec<LogEntryJson>>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    after: Option<NodeStateJson>,
+    after: Option<&'a NodeStateJson>,
 }
 
 /// The state of a node after a step.
@@ -169,24 +169,24 @@ impl<'a> StateFieldLookup<'a> {
             .hard_state
             .vote
             .filter(|_| reconstructed_node.hard_state.term == node_state.term);
-        let state_after = NodeStateJson {
+        let state_without_log = NodeStateJson {
             role: role_name(node_state.role),
             term: node_state.term,
             voted_for: vote.map(|node| node.to_string()),
             commit_index: node_state.commit_index,
             last_index: node_state.last_index,
             snapshot_index: node_state.covered,
-            log_from,
-            log: log_from.map(|first_index| {
+            log_from: None,
+            log: None,
+        };
+        if reconstructed_node.last_state.as_ref() != Some(&state_without_log) || log_from.is_some() {
+            let log = log_from.map(|first_index| {
                 LogEntryJson::from_entries(
                     reconstructed_node.log.get(first_index as usize - 1..).unwrap_or_default(),
                 )
-            }),
-        };
-        let state_without_log = NodeStateJson { log_from: None, log: None, ..state_after.clone() };
-        if reconstructed_node.last_state.as_ref() != Some(&state_without_log) || log_from.is_some() {
+            });
+            self.state_after_step.insert(index, NodeStateJson { log_from, log, ..state_without_log.clone() });
             reconstructed_node.last_state = Some(state_without_log);
-            self.state_after_step.insert(index, state_after);
         }
         // If the step truncated the log, the `Truncated` record is among the step's last three records.
         let mut last_records = (index.saturating_sub(2)..=index).rev();
@@ -200,7 +200,7 @@ impl<'a> StateFieldLookup<'a> {
     }
 
     /// Returns the state fields of the event at this trace index.
-    pub(crate) fn fields_at(&self, index: usize) -> StateFields {
+    pub(crate) fn fields_at(&self, index: usize) -> StateFields<'_> {
         let (record, content) = (self.record_at(index), self.recording.content(index));
         let hard_state = content.and_then(|content| content.hard_state);
         let written_suffix = content.and_then(|content| content.suffix.as_ref());
@@ -216,8 +216,8 @@ impl<'a> StateFieldLookup<'a> {
                 .map(|(_, entries)| entries.as_slice())
                 .or(message_entries)
                 .map(LogEntryJson::from_entries),
-            removed: self.truncated_entries.get(&index).cloned(),
-            after: self.state_after_step.get(&index).cloned(),
+            removed: self.truncated_entries.get(&index),
+            after: self.state_after_step.get(&index),
         }
     }
 
