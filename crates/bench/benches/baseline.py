@@ -24,12 +24,17 @@ WAIVERS = ["--waive=monotonicity", "--waive=fresh_reads"]
 # Why the node is more than 1.5 times worse than the better of the Go libraries, by scenario.
 REASONS = {
     "bare-quorum": "With CheckQuorum, the follower ignores candidates for a min election timeout of its slow clock, as in etcd. hashicorp/raft makes an exception for the node that it knows as its leader.",
+    "compacted-log": "`Node` keeps no entries before its snapshot, so it sends the whole state. The others mostly still have the entries that the follower lacks. Its adapter also holds back replies while it takes a snapshot.",
     "follower-reads": "The node's followers reject reads, and this scenario's clients do not retry. etcd's forward them to the leader.",
     "large-writes": "hashicorp/raft commits far fewer of the writes.",
     "limited-link": "While a message is in flight, the node holds back fewer than four entries until its reply or the next heartbeat. etcd sends each at once, and so twice as many messages in `calm-three`.",
+    "membership": "Both APIs use joint consensus here, which takes two entries; hashicorp/raft needs one. The service API first adds a learner, and its adapter promotes that only when the request is repeated, after 300 ms.",
     "regions-jitter": "The node resends the entries that overtook others. hashicorp/raft has at most two calls in flight, so it sends less, and most writes take longer.",
+    "shrinking-quorum": "The service API always uses joint consensus, so it needs a reply from the last follower that it removes.",
     "slow-disk": "`Node` syncs each entry by itself, as etcd's adapter does. The service API shares one fsync among the proposals before a poll.",
 }
+# This applies in every scenario.
+APPLY_LAG_REASON = "The node's followers learn of a commit from the next entry or heartbeat. etcd sends a message for it at once."
 
 Medians = dict[tuple[str, str], str]
 
@@ -115,15 +120,22 @@ because [known findings](found.md) break them. A dash means that the adapter lac
 | scenario | measure | {" | ".join(systems)} |
 |---|---|{"--:|" * len(systems)}""")
     far_behind: dict[str, list[str]] = {}
+    late_applies: set[str] = set()
     for row in columns[0]:
         cells = [column.get(row, "-") for column in columns]
         if not set(cells) <= {"0", "-"}:
             print(f"| {row[0]} | {row[1].replace('_', ' ')} | {' | '.join(cells)} |")
-        if "-" not in cells[:4] and is_far_behind(row[1], cells):
+        if "-" in cells[:4] or not is_far_behind(row[1], cells):
+            continue
+        if row[1].startswith("apply_lag"):
+            late_applies.add(row[0])
+        else:
             far_behind.setdefault(row[0], []).append(row[1].replace("_", " "))
     print("\n## Where the node is more than 1.5 times worse than etcd's raft or hashicorp/raft\n\n| scenario | measures | why |\n|---|---|---|")
     for scenario, names in far_behind.items():
         print(f"| {scenario} | {', '.join(names)} | {REASONS.get(scenario, '**unexplained**')} |")
+    if late_applies:
+        print(f"| {', '.join(sorted(late_applies))} | apply lag | {APPLY_LAG_REASON} |")
 
 
 if __name__ == "__main__":
