@@ -15,6 +15,10 @@ use whitewater_scenario::scenario::top_level_fields;
 pub(crate) const SOURCE_EXTENSIONS: [&str; 13] =
     ["c", "cc", "cpp", "go", "h", "hpp", "java", "kt", "mod", "py", "rs", "ts", "zig"];
 
+/// How `export ndjson` and `export chrome-trace` begin their files.
+const TRACE_STARTS: [&str; 2] =
+    [r#"{"format":"whitewater/events","#, r#"{"displayTimeUnit":"ms","otherData":{"scenario":"#];
+
 /// The cause of an [`io::Error`] for a user's file under a name that the report folder needs.
 #[derive(Debug)]
 pub(crate) struct ForeignFile(PathBuf);
@@ -86,7 +90,9 @@ fn describe_precious(file: &Path) -> Option<&'static str> {
     let extension = file.extension().unwrap_or_default().to_string_lossy();
     let mut start = Vec::new();
     File::open(&file).and_then(|input| input.take(1_024).read_to_end(&mut start)).ok()?;
-    let text = read_generated_file(&file).unwrap_or_default();
+    // Parsing an exported trace would take several times as long as writing it again.
+    let is_trace = TRACE_STARTS.iter().any(|trace_start| start.starts_with(trace_start.as_bytes()));
+    let text = if is_trace { String::new() } else { read_generated_file(&file).unwrap_or_default() };
     let has_field =
         |name| top_level_fields(&text).is_ok_and(|all| all.iter().any(|field| field.name == name));
     let has_settings = || text.lines().any(|line| line.contains('=') && !line.starts_with('#'));
