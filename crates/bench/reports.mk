@@ -1,7 +1,8 @@
 # The targets that write the files in reports/. The Makefile includes this file, so paths start at the repository's root.
 FIGURE_8 := scenarios/paper/figure-8.json --bug commits-older-term
+PROCESSORS := $$(nproc) x $$(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1)
 
-.PHONY: zoo mutants released-bugs reach samples availability paper bench bench-baseline bench-grid bench-commands bench-machines bench-stores bench-service bench-capacity bench-deployments bench-file-systems
+.PHONY: zoo mutants released-bugs reach samples availability paper bench bench-features bench-baseline bench-grid bench-commands bench-machines bench-stores bench-service bench-capacity bench-deployments bench-file-systems
 
 ##@ Reports
 zoo: ## detect and shrink every planted bug, and write the report
@@ -36,7 +37,14 @@ bench: ## measure speed, time per bug and scaling, and write the report
 	RUSTFLAGS='--cfg madsim' cargo build --release $(MADSIM)
 	cargo bench --package whitewater-bench --features raft-rs,bench-turmoil --bench speed -- --report-dir $(CURDIR)/reports \
 		--madsim $(abspath $(TARGET))/madsim/release/madsim-cluster \
-		--command $(abspath $(TARGET))/dist/whitewater "$$(date +%F)" "$$(rustc --version)" "$$(nproc) x $$(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1)"
+		--command $(abspath $(TARGET))/dist/whitewater "$$(date +%F)" "$$(rustc --version)" "$(PROCESSORS)"
+	$(MAKE) bench-features
+bench-features: ## time each feature of the installed build, and rewrite that table of the report; needs Python, Go, Java and cc
+	cargo build --release --package whitewater-cli
+	python3 crates/bench/benches/features.py $(TARGET)/release/whitewater >$(TARGET)/features.md
+	printf '\nThis table was measured on %s, %s.\n' "$$(date +%F)" "$(PROCESSORS)" >>$(TARGET)/features.md
+	sed '/^## Whole commands/,$$d' reports/performance.md | cat - $(TARGET)/features.md | cat -s >$(TARGET)/performance.md
+	mv $(TARGET)/performance.md reports/performance.md
 bench-baseline: ## compare the node with four libraries while mild faults last, and write the report; needs Python and Go
 	cargo build --release --package whitewater-cli --features raft-rs,openraft
 	python3 crates/bench/benches/baseline.py $(TARGET)/release/whitewater >$(TARGET)/baseline.md
