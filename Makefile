@@ -30,9 +30,11 @@ LONGEST := result_consistency::all_subcommands machine::production:: machine::de
 	search_finds_every_bug
 SKIP_LONGEST = $(call size,$(addprefix --skip=,$(LONGEST)))
 
-CI_TARGETS := test lint api test-slow test-generated test-mutants test-noraft test-libraries test-browser test-playground test-languages \
-	test-kv-store test-machines packages test-wheel bench-instructions
-.PHONY: $(CI_TARGETS) help run doc baseline fuzz fast wheel playground test-all test-ci build-tests lint-javascript test-campaigns test-variants
+CI_TARGETS := test lint api test-slow test-generated test-mutants test-noraft test-libraries test-browser test-languages \
+	test-kv-store test-machines packages
+# Each of these compiles the workspace again with other settings, so they have a job of their own.
+BUILD_TARGETS := test-playground test-wheel bench-instructions
+.PHONY: $(CI_TARGETS) $(BUILD_TARGETS) help run doc baseline fuzz fast wheel playground test-all test-ci test-builds build-tests lint-javascript test-campaigns test-variants
 .NOTPARALLEL:
 
 # A line that starts with "##@" names a group, and "##" after a target describes it.
@@ -81,10 +83,12 @@ playground: ## the static site in target/playground; needs the Rust target wasm3
 ##@ CI
 test-all test-variants: export VARIANT_SEEDS := $(or $(VARIANT_SEEDS),8)
 test-all test-ci: export LARGE_SAMPLES := 1
-test-all: $(CI_TARGETS) ## every test; CI runs this each night
+test-all: $(CI_TARGETS) $(BUILD_TARGETS) ## every test; CI runs this each night
 	@.ci/summary
-test-ci: export BRIEF := 1
-test-ci: $(CI_TARGETS) ## a part of every group of tests; CI runs this on each push
+test-ci test-builds: export BRIEF := 1
+test-ci: $(CI_TARGETS) ## a part of every group of tests but those of test-builds; CI runs this on each push
+	@.ci/summary
+test-builds: $(BUILD_TARGETS) ## the playground, the wheel and the instruction counts; CI runs this beside test-ci
 	@.ci/summary
 build-tests:
 	$(CARGO_TEST) --tests --no-run --quiet

@@ -9,6 +9,10 @@ permissions:
   contents: read
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        target: ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["test-ci", "test-builds"]' || '["test-all"]') }}
     runs-on: ubuntu-latest
     # On two cores, `test-all` takes more than two hours.
     timeout-minutes: 300
@@ -39,12 +43,7 @@ jobs:
         with:
           go-version: "1.27"
           cache: false
-      - name: Run a part of every group of tests
-        if: github.event_name == 'push' || github.event_name == 'pull_request'
-        run: .ci/run
-      - name: Run every test
-        if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-        run: .ci/run test-all
+      - run: .ci/run ${{ matrix.target }}
   run:
     strategy:
       fail-fast: false
