@@ -191,6 +191,31 @@ class Reconfigurable(Raft):
             self.stand_for_election()
 
 
+class RepliesLate(Raft):
+    """A follower answers each request when the next arrives, which is correct. A leader ignores rejections."""
+
+    held_reply: tuple[int, dict[str, Any]] | None = None
+
+    def send(self, to: int, kind: str, **fields: Any) -> None:
+        if kind != "append_entries_reply":
+            super().send(to, kind, **fields)
+            return
+        if self.held_reply and self.held_reply[0] == self.term:
+            super().send(to, kind, **self.held_reply[1])
+        self.held_reply = (self.term, fields)
+
+    def send_entries(self, peer: int) -> None:
+        """Adds a heartbeat that matches every log, as etcd's does."""
+        super().send_entries(peer)
+        self.send(peer, "append_entries", prev_log_index=0, prev_log_term=0, entries=[], commit_index=0)
+
+    def append_entries_reply(
+        self, sender: int, term: int, granted: bool, acknowledged: int = 0, try_from: int = 0
+    ) -> None:
+        if granted:
+            super().append_entries_reply(sender, term, granted, acknowledged)
+
+
 class Plain(Raft):
     """Has bugs in applying and storing entries, and can omit optional message fields."""
 
@@ -341,6 +366,11 @@ WORDING = {
         "is crashed by the recovery check while leader",
         "rejects",
     ),
+    "late-rejection": (
+        [at(1, "crash", node="n3"), at(200, "crash", node="n1"), at(210, "restart", node="n1"), at(220, "timeout", node="n1")],
+        "n3 rejects n1's AppendEntries",
+        ", although it",
+    ),
     "plain-witness": ([], "n3 stores entry 2 (term 1, no-op)", "breaks"),
     "plain-backlog": ([], "events queued behind it", "breaks"),
     "plain-named-values": (
@@ -396,7 +426,7 @@ def is_explained(whitewater: Path, name: str, folder: Path) -> bool:
 
 def main() -> None:
     if sys.argv[1] == "--bug":
-        node = {"members": Reconfigurable, "plain": Plain}.get(sys.argv[2].split("-")[0], Extended)
+        node = {"members": Reconfigurable, "plain": Plain, "late": RepliesLate}.get(sys.argv[2].split("-")[0], Extended)
         options = ["read_index", "snapshot_every", "members", "lease_reads", "recover_wiped"]
         quorums = [{"voters": 4, "election": 3, "commit": 2}] if "flexible" in sys.argv[2] else []
         play(node, options=options, leases="lease" in sys.argv[2], quorums=quorums)

@@ -12,6 +12,7 @@ use crate::why::format::{
     format_entry, format_entry_range, format_entry_with_command, format_optional_entry,
 };
 use crate::why::priority::Priority;
+use std::collections::VecDeque;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 use whitewater_sim::decoded::TraceEvent;
@@ -215,6 +216,20 @@ impl Explainer<'_> {
     }
 
     fn find_append_violation(&self, append: &ReceivedAppend) -> Option<RuleViolation> {
+        let violation = self.check_step(append)?;
+        // A node that holds its replies back, as until an fsync, may have answered an earlier request in this step.
+        let may_be_late = append.reply.is_some_and(|(is_accepted, _)| {
+            self.unanswered_appends_before(append)
+                .any(|earlier| self.must_be_accepted(&earlier) == is_accepted)
+        });
+        if may_be_late {
+            self.check_step(&ReceivedAppend { reply: None, ..*append })
+        } else {
+            Some(violation)
+        }
+    }
+
+    fn check_step(&self, append: &ReceivedAppend) -> Option<RuleViolation> {
         let ReceivedAppend { node, leader, term, step_end_frame: frame, .. } = *append;
         let state_before = self.recording.state(node, append.frame_before_arrival);
         let state_after = self.recording.state(node, frame);
@@ -268,21 +283,10 @@ impl Explainer<'_> {
 
     /// Returns a violation if the node rejected entries that it should have accepted.
     fn check_wrong_rejection(&self, append: &ReceivedAppend) -> Option<RuleViolation> {
-        let ReceivedAppend {
-            node,
-            leader,
-            term,
-            prev_index,
-            send_frame,
-            step_end_frame: frame,
-            frame_before_arrival,
-            ..
-        } = *append;
-        let local_term =
-            self.recording.entry(node, prev_index, frame_before_arrival).map(|log_entry| log_entry.term);
-        let leader_term =
-            self.recording.entry(leader, prev_index, send_frame).map(|log_entry| log_entry.term);
-        let log_matches = prev_index == 0 || local_term.is_some() && local_term == leader_term;
+        let ReceivedAppend { node, prev_index, step_end_frame: frame, .. } = *append;
+        if !self.must_be_accepted(append) {
+            return None;
+        }
         let role = self.recording.state(node, frame).role;
         let decision = format!("{node} rejects {}", self.describe_append(append));
         let text = match role {
@@ -292,9 +296,37 @@ impl Explainer<'_> {
             }
         };
         let paper_section = if role == Role::Candidate { "§5.2" } else { "§5.3" };
-        (log_matches && self.recording.state(node, frame).term == term).then(|| {
-            RuleViolation::by_receiver(paper_section, text).unless_misled(role != Role::Candidate, decision)
-        })
+        Some(RuleViolation::by_receiver(paper_section, text).unless_misled(role != Role::Candidate, decision))
+    }
+
+    /// Returns true if the request has the receiver's term, and its log matches at prevLogIndex.
+    fn must_be_accepted(&self, append: &ReceivedAppend) -> bool {
+        let term_at =
+            |node, frame| self.recording.entry(node, append.prev_index, frame).map(|entry| entry.term);
+        let local_term = term_at(append.node, append.frame_before_arrival);
+        let log_matches = append.prev_index == 0
+            || local_term.is_some() && local_term == term_at(append.leader, append.send_frame);
+        log_matches && self.recording.state(append.node, append.step_end_frame).term == append.term
+    }
+
+    /// The earlier requests of the same leader whose replies were still to come, if the receiver answers in order.
+    fn unanswered_appends_before(&self, append: &ReceivedAppend) -> impl Iterator<Item = ReceivedAppend> {
+        let mut unanswered = VecDeque::new();
+        for (pos, record) in
+            self.records(0, append.arrival_pos).filter(|(_, record)| record.node == append.node)
+        {
+            match record.what {
+                RecordKind::Received(Kind::AppendEntries) if record.peer == append.leader => {
+                    unanswered.push_back(pos);
+                }
+                RecordKind::Sent(Kind::AppendEntriesReply) if record.peer == append.leader => {
+                    unanswered.pop_front();
+                }
+                RecordKind::Crashed => unanswered.clear(),
+                _ => {}
+            }
+        }
+        unanswered.into_iter().filter_map(|pos| self.append_received_at(pos))
     }
 
     /// Returns a violation if the node accepted entries although its entry at prevLogIndex differs from
