@@ -184,7 +184,11 @@ impl Environment {
             action_log.record_send(from, to, info, outcome, interception != InterceptionResult::default());
         }
 
-        if dropped || interception.cut && !waits_for_link {
+        // In the recovery check, a hold never ends. A real buffer would overflow before the simulator runs out of room.
+        let overflows = held
+            && self.clients.recovery_started_at.is_some()
+            && self.messages.used_slot_count() > MAX_MESSAGES_IN_FLIGHT / 4;
+        if dropped || overflows || interception.cut && !waits_for_link {
             return (RecordKind::Dropped(info.kind), 0, DeliveryDecision::Dropped);
         }
         let (delay, duplicate_delay) = match (outcome, forced_delay) {

@@ -139,6 +139,20 @@ fn combined_variants_pass_generated_scenarios() {
     }));
 }
 
+#[test]
+fn messages_behind_a_standing_hold_reach_no_limit_in_the_recovery_check() {
+    for is_ordered in [false, true] {
+        let text = format!(
+            r#"{{ version: 1, name: "held", nodes: 9, run_for: "1s", heartbeat: "10ms", settle_within: "100s",
+                network: {{ in_order: {is_ordered} }},
+                timeline: [{{ at: "0s", do: {{ hold: {{ kind: "request_vote" }} }}, standing: true }}] }}"#
+        );
+        let plan =
+            Scenario::parse("held.json", &text).unwrap_or_else(|errors| panic!("{}", errors[0])).plan(1);
+        assert_eq!(failures_of(plan, &[Variant::ResendsVoteRequests]), [], "in order: {is_ordered}");
+    }
+}
+
 /// The campaigns seldom crash a node at one of these few points.
 #[test]
 fn learner_may_compact_an_entry_whose_step_never_ends() {
