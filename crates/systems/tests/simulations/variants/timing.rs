@@ -101,6 +101,7 @@ fn file_with_random_timing(dice: &mut Dice) -> Value {
         "system": { "whitewater": { "pre_vote": dice.pick(&[0, 1]), "check_quorum": dice.pick(&[0, 1]) } },
         "disk": { "sync": dice.latency(&[1, 1, 10, 30, 50, 68]) },
         "clients": [{ "count": 1, "every": "100ms-200ms" }], "timeline": timeline,
+        "clock": { "drift": dice.pick(&[0.0, 0.0, 0.1, 0.5]) },
     })
 }
 
