@@ -326,6 +326,15 @@ mod tests {
     const FIXED_POINT_ONE: f64 = (1_u64 << FRACTION_BITS) as f64;
 
     #[test]
+    fn mean_of_a_uniform_distribution_is_that_of_its_samples() {
+        for width in (0..40).flat_map(|bits| [(1 << bits) - 1, 1 << bits, 3 << bits]) {
+            let uniform = Distribution::Uniform { low: 12_345, width };
+            let samples = (1 << 21..=u32::MAX).step_by(1 << 22).map(|bits| uniform.sample(bits) / 1024);
+            assert_eq!(uniform.estimated_mean(), samples.sum::<Nanos>(), "{width}");
+        }
+    }
+
+    #[test]
     fn fixed_point_log2_matches_floating_point() {
         for n in [1, 2, 3, 7, 10, 1_000, 12_345_678_901, DAY, u64::MAX >> 12] {
             let error = fixed_point_log2(n) as f64 / FIXED_POINT_ONE - (n as f64).log2();
