@@ -9,15 +9,13 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::{error, fmt};
 use whitewater_components::capsule_kind;
+use whitewater_report::events;
+use whitewater_report::export::chrome;
 use whitewater_scenario::scenario::top_level_fields;
 
 /// No result has one of these extensions.
 pub(crate) const SOURCE_EXTENSIONS: [&str; 13] =
     ["c", "cc", "cpp", "go", "h", "hpp", "java", "kt", "mod", "py", "rs", "ts", "zig"];
-
-/// How `export ndjson` and `export chrome-trace` begin their files.
-const TRACE_STARTS: [&str; 2] =
-    [r#"{"format":"whitewater/events","#, r#"{"displayTimeUnit":"ms","otherData":{"scenario":"#];
 
 /// The cause of an [`io::Error`] for a user's file under a name that the report folder needs.
 #[derive(Debug)]
@@ -91,7 +89,9 @@ fn describe_precious(file: &Path) -> Option<&'static str> {
     let mut start = Vec::new();
     File::open(&file).and_then(|input| input.take(1_024).read_to_end(&mut start)).ok()?;
     // Parsing an exported trace would take several times as long as writing it again.
-    let is_trace = TRACE_STARTS.iter().any(|trace_start| start.starts_with(trace_start.as_bytes()));
+    let is_trace = [events::JSON_START, chrome::START]
+        .iter()
+        .any(|trace_start| start.starts_with(trace_start.as_bytes()));
     let text = if is_trace { String::new() } else { read_generated_file(&file).unwrap_or_default() };
     let has_field =
         |name| top_level_fields(&text).is_ok_and(|all| all.iter().any(|field| field.name == name));

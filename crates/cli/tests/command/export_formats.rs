@@ -158,6 +158,7 @@ fn ndjson_header_has_format_and_version() {
     let lines = export_run("ndjson", FIGURE_8_RUN);
     let header: Value = serde_json::from_str(lines.lines().next().unwrap()).unwrap();
     assert_eq!((&header["format"], &header["version"]), (&Value::from("whitewater/events"), &Value::from(1)));
+    assert!(lines.starts_with(whitewater_report::events::JSON_START), "{header}");
 }
 
 #[test]

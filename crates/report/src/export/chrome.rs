@@ -40,10 +40,13 @@ const STEP_TID_OFFSET: u32 = 2;
 /// that no thread ID equals a process ID.
 const TID_STRIDE: u32 = 1000;
 
+/// The first bytes of every exported file.
+pub const START: &str = r#"{"displayTimeUnit":"ms","otherData":"#;
+
 /// Returns the Chrome trace JSON of a run as a sequence of strings, to be written in order.
 pub fn chunks(run: &RunView<'_>) -> impl Iterator<Item = String> {
     let metadata = json!({ "scenario": run.subject.name, "seed": run.verdict.seed.to_string(), "system": run.verdict.system });
-    let header = format!("{{\"displayTimeUnit\":\"ms\",\"otherData\":{metadata},\"traceEvents\":[\n");
+    let header = format!("{START}{metadata},\"traceEvents\":[\n");
     let events = trace_events(run);
     let last_position = events.len().saturating_sub(1);
     let with_separator =

@@ -18,6 +18,9 @@ use whitewater_sim::verdict::{Outcome, Verdict};
 /// The value of the `format` field in the header line of a JSON trace.
 const JSON_FORMAT_NAME: &str = "whitewater/events";
 
+/// The first bytes of every JSON trace.
+pub const JSON_START: &str = r#"{"format":"whitewater/events","#;
+
 /// The value of the `version` field in the header line of a JSON trace.
 const JSON_FORMAT_VERSION: u32 = 1;
 
