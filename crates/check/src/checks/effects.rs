@@ -192,8 +192,15 @@ impl Checks {
     }
 
     /// Finishes the durability checks that were waiting for this node's configuration to become known.
-    #[inline]
+    #[inline(always)]
     pub(super) fn check_pending_effects(&mut self, node: NodeId) {
+        // This runs after every step, and hardly ever has work.
+        if !self.commit_actions.unchecked_actions.is_empty() {
+            self.check_unchecked_actions(node);
+        }
+    }
+
+    fn check_unchecked_actions(&mut self, node: NodeId) {
         while let Some(position) =
             self.commit_actions.unchecked_actions.iter().position(|(action, _)| action.at.node == node)
         {

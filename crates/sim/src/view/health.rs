@@ -217,6 +217,7 @@ impl ClusterView<'_> {
     }
 
     /// Describes the loss of state that keeps `node` from working, if there is one.
+    #[inline]
     fn describe_lost_state(&self, node: NodeId) -> Option<&'static str> {
         let lost_state = &self.environment.lost_state;
         if lost_state.outdated_nodes & node.bit() != 0 {
