@@ -24,7 +24,7 @@ WAIVERS = ["--waive=monotonicity", "--waive=fresh_reads"]
 # Why the node is more than 1.5 times worse than the better of the Go libraries, by scenario.
 REASONS = {
     "bare-quorum": "With CheckQuorum, the follower ignores candidates for a min election timeout of its slow clock, as in etcd. hashicorp/raft makes an exception for the node that it knows as its leader.",
-    "compacted-log": "`Node` keeps no entries before its snapshot, so it sends the whole state. The others mostly still have the entries that the follower lacks. Its adapter also holds back replies while it takes a snapshot.",
+    "compacted-log": "The adapter of `Node` holds back replies while it takes a snapshot. hashicorp/raft sends none, because it keeps the last 10,240 entries on disk.",
     "follower-reads": "The node's followers reject reads, and this scenario's clients do not retry. etcd's forward them to the leader.",
     "large-writes": "hashicorp/raft commits far fewer of the writes.",
     "limited-link": "While a message is in flight, the node holds back fewer than four entries until its reply or the next heartbeat. etcd sends each at once, and so twice as many messages in `calm-three`.",
