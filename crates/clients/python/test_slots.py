@@ -74,7 +74,8 @@ def fuzz_edited(
         Path(folder, "raft.py").write_text(source, encoding="utf-8")
         shutil.copy(HERE / "whitewater.py", folder)
         common = ["--format", "json", "-q", "--program", f'"{sys.executable}" raft.py']
-        command = [str(whitewater), subcommand, "--no-shrink", *common, *arguments]
+        no_shrink = [] if subcommand == "run" else ["--no-shrink"]
+        command = [str(whitewater), subcommand, *no_shrink, *common, *arguments]
         done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
         assert TIMEOUT_NOTE not in done.stderr, done.stderr
         report = json.loads(done.stdout)
@@ -109,6 +110,9 @@ def check_client(whitewater: Path) -> None:
     by_process = {"import Any": "import Any\nimport os", "(self.heartbeat)": "(self.heartbeat - os.getpid() % 999)"}
     report = fuzz_edited(whitewater, by_process, "-k", "calm", "--budget", "1", "-j1", subcommand="test")[0]
     assert report["exit"] == NONDETERMINISTIC, report["result"]
+    for edits in (by_process, by_process | alone):
+        report = fuzz_edited(whitewater, edits, "suite/calm-idle", "--seed", "1", "--twice", subcommand="run")[0]
+        assert report["exit"] == NONDETERMINISTIC, report["result"]
     print("ok   a difference between processes is reported as nondeterminism")
 
 

@@ -9,7 +9,7 @@ use crate::jobs::seeds::SeedRange;
 use crate::jobs::shard::Shard;
 use crate::runner::exemptions::{CauseCounts, CauseLog};
 use crate::runner::finished::FinishedRun;
-use crate::runner::worker::{Worker, lock_ignoring_poison};
+use crate::runner::worker::{Repeats, Worker, lock_ignoring_poison};
 use crate::summary::Summary;
 use crate::why::run_and_explain;
 use std::collections::BTreeMap;
@@ -187,7 +187,13 @@ fn run_worker(
     while let Some((batch_index, seed)) = worker.next_run(next_seed) {
         let batch = &batches[batch_index];
         let keep_trace = options.settings.keep == TraceRetention::All && batch.seeds.count() == 1;
-        let mut run = worker.run(batch_index, batch, seed, options.twice);
+        let repeats = match options.twice {
+            false => Repeats::None,
+            // Starting a process can take longer than many runs.
+            true if seed == batch.seeds.first() => Repeats::AlsoInNewProcess,
+            true => Repeats::Once,
+        };
+        let mut run = worker.run(batch_index, batch, seed, repeats);
         // Discard the trace of a passing run, unless the batch has a single seed and the trace was
         // requested.
         if let Ok((verdict, _)) = &mut run.result

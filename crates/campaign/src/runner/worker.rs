@@ -9,10 +9,21 @@ use crate::jobs::batch::Batch;
 use crate::runner::finished::FinishedRun;
 use crate::seed::{PreparedSeed, SeedRequest};
 use std::collections::BTreeMap;
+use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
+use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 use whitewater_sim::run::{RunMonitor, Runner, Settings};
+
+/// How a run is repeated to check that it is deterministic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Repeats {
+    None,
+    Once,
+    /// A program runs the seed a third time, because its hash seed or its addresses may differ only between processes.
+    AlsoInNewProcess,
+}
 
 /// One thread of a campaign.
 pub(crate) struct Worker<'a> {
@@ -35,33 +46,44 @@ impl<'a> Worker<'a> {
         if self.is_stopped.load(Ordering::Relaxed) { None } else { take_next_run() }
     }
 
-    /// Runs a seed. If `check_determinism` is set, runs the seed again on a new runner and records in the result
-    /// whether the two runs differ.
+    /// Runs a seed, and records in the result whether its repetitions differ.
     pub(crate) fn run(
         &mut self,
         job_index: usize,
         batch: &Batch<'_>,
         seed: u64,
-        check_determinism: bool,
+        repeats: Repeats,
     ) -> FinishedRun {
         let prepared_seed = PreparedSeed::new(batch, seed);
+        let is_program = prepared_seed.plan.system.name == EXTERNAL_SYSTEM;
         let make_runner = || new_runner(batch, &self.monitor);
         let runner =
             self.runners_by_system.entry(prepared_seed.plan.system.name.clone()).or_insert_with(make_runner);
-        let settings = Settings { ladder: check_determinism, ..self.settings };
+        let settings = Settings { ladder: repeats != Repeats::None, ..self.settings };
         let request = SeedRequest { settings, ..SeedRequest::default() };
         let mut run = match prepared_seed.run_with_controls(runner.as_mut(), batch, request) {
             Ok(run) => FinishedRun::new(job_index, run.into_verdict()),
             Err(reason) => return FinishedRun::rejected(job_index, seed, reason),
         };
-        if check_determinism && let Ok((verdict, difference)) = &mut run.result {
+        if repeats != Repeats::None
+            && let Ok((verdict, difference)) = &mut run.result
+        {
+            let repeat = |runner: &mut dyn Runner| {
+                if let Some(releases) = &verdict.details.releases {
+                    let old_causes = releases.old_release_causes.clone();
+                    runner.exempt(&batch.scenario.exemptions().clone().with_old_release_causes(old_causes));
+                }
+                repeat_run(verdict, batch.plan(seed), &settings, runner)
+            };
             // The new runner replaces the old one, because the buffers of both would double the memory of a long run.
             *runner = make_runner();
-            if let Some(releases) = &verdict.details.releases {
-                let old_causes = releases.old_release_causes.clone();
-                runner.exempt(&batch.scenario.exemptions().clone().with_old_release_causes(old_causes));
+            let mut result = repeat(runner.as_mut());
+            if repeats == Repeats::AlsoInNewProcess && is_program && matches!(result, Ok(None)) {
+                // Each thread has its own process of the program.
+                result = thread::scope(|scope| scope.spawn(|| repeat(make_runner().as_mut())).join())
+                    .unwrap_or_else(|panic| resume_unwind(panic));
             }
-            match repeat_run(verdict, batch.plan(seed), &settings, runner.as_mut()) {
+            match result {
                 Ok(found_difference) => *difference = found_difference,
                 Err(reason) => return FinishedRun::rejected(job_index, seed, reason),
             }

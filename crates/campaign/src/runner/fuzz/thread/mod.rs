@@ -9,7 +9,7 @@ use crate::runner::finished::FinishedRun;
 use crate::runner::fuzz::fail_fast::FailFastBuffer;
 use crate::runner::fuzz::repeats::{LateRepeat, Repetition};
 use crate::runner::fuzz::shared::{SharedState, ThreadState};
-use crate::runner::worker::{Worker, lock_ignoring_poison};
+use crate::runner::worker::{Repeats, Worker, lock_ignoring_poison};
 use crate::seed::upgrade_controls::needs_controls;
 use crate::seed::{Keep, PreparedSeed, SeedRequest, SeedRun};
 use std::sync::Arc;
@@ -295,7 +295,7 @@ impl FuzzThread<'_> {
         self.runs_started += 1;
         let run = self.with_seed_monitored(job_index, seed, |thread| {
             shared.listener.begins(thread.thread_index, &shared.jobs[job_index], seed);
-            thread.worker.run(job_index, &batch, seed, run_twice)
+            thread.worker.run(job_index, &batch, seed, if run_twice { Repeats::Once } else { Repeats::None })
         });
         (!self.worker.is_cancelled()).then_some(run)
     }
