@@ -7,6 +7,7 @@
 //! unknown, no violation is reported.
 
 use crate::recording::FrameIndex;
+use crate::recording::indexed_trace::sent_kind;
 use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{
     format_entry, format_entry_range, format_entry_with_command, format_optional_entry,
@@ -315,15 +316,14 @@ impl Explainer<'_> {
         for (pos, record) in
             self.records(0, append.arrival_pos).filter(|(_, record)| record.node == append.node)
         {
-            match record.what {
-                RecordKind::Received(Kind::AppendEntries) if record.peer == append.leader => {
-                    unanswered.push_back(pos);
-                }
-                RecordKind::Sent(Kind::AppendEntriesReply) if record.peer == append.leader => {
-                    unanswered.pop_front();
-                }
-                RecordKind::Crashed => unanswered.clear(),
-                _ => {}
+            let is_with_leader = record.peer == append.leader;
+            if is_with_leader && record.what == RecordKind::Received(Kind::AppendEntries) {
+                unanswered.push_back(pos);
+            } else if is_with_leader && matches!(sent_kind(record.what), Some((Kind::AppendEntriesReply, _)))
+            {
+                unanswered.pop_front();
+            } else if record.what == RecordKind::Crashed {
+                unanswered.clear();
             }
         }
         unanswered.into_iter().filter_map(|pos| self.append_received_at(pos))
