@@ -78,7 +78,7 @@ fn each_push_runs_a_part_of_every_group_and_each_night_runs_everything() {
     if crate::tools::skips_without(&["make"]) {
         return;
     }
-    let (brief, whole) = (planned_steps("test-ci"), planned_steps("test-all"));
+    let (brief, whole) = (["test-ci", "test-builds"].map(planned_steps).concat(), planned_steps("test-all"));
     let is_left_out = |name: &&str| brief.iter().all(|(brief_name, _)| brief_name != name);
     let left_out: Vec<&str> = whole.iter().map(|(name, _)| name.as_str()).filter(is_left_out).collect();
     assert_eq!(left_out, ["test runners"], "the other steps of its group remain");
@@ -87,7 +87,11 @@ fn each_push_runs_a_part_of_every_group_and_each_night_runs_everything() {
 
     let workflow = load_workflow(CI_WORKFLOW);
     let steps = workflow_steps(&workflow);
-    let nightly = steps.iter().find(|step| step["run"].as_str() == Some(".ci/run test-all")).unwrap();
-    assert!(nightly["if"].as_str().unwrap().contains("== 'schedule'"));
+    assert!(steps.iter().any(|step| step["run"].as_str() == Some(".ci/run ${{ matrix.target }}")));
+    let targets = workflow["jobs"]["test"]["strategy"]["matrix"]["target"].as_str().unwrap();
+    assert!(
+        targets.contains(r#"'pull_request') && '["test-ci", "test-builds"]' || '["test-all"]'"#),
+        "{targets}"
+    );
     assert!(workflow["on"]["schedule"][0]["cron"].as_str().is_some());
 }
