@@ -114,7 +114,7 @@ def main() -> None:
     expect(TicksInMilliseconds, "check", 1, "delays are in nanoseconds")
     expect(IgnoresPreVote, "check", 0, "not tested: PreVote requests")
     expect(RaisesOnRequest, "check", 2, "no request is expected", "run campaign/small --seed 1")
-    test = "test --no-shrink --budget 400_000 -k"
+    test = "test --profile ci --no-shrink --budget 400_000 -k"
     expect(CountsStaleReplies, f"{test} earlier-term", 1, "reply from term 1")
     expect(ClearsLogAfterRestart, f"{test} replays", 1, "commit_durability")
 
