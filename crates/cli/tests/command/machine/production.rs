@@ -12,16 +12,16 @@ fn set_builds(project: &Project, variants: &str, old_variants: Option<&str>) {
     let line = |key, variants| format!("{key} = '{}'\n", queue::program_of("registry", variants));
     let builds =
         line("machine", variants) + &old_variants.map(|old| line("old_machine", old)).unwrap_or_default();
-    project.write(
-        "whitewater.toml",
-        &format!("{builds}[profile.default]\nmachine_runs = 200\nskip = ['machine/clock']\n"),
-    );
+    // The profile `whole` goes on after a failure.
+    let profile = "machine_runs = 200\nskip = ['machine/clock']\n";
+    project
+        .write("whitewater.toml", &format!("{builds}[profile.default]\n{profile}[profile.whole]\n{profile}"));
 }
 
 /// Checks that a scenario fails with a short report that has this text, and that the saved regression fails too.
 #[track_caller]
 fn assert_found(project: &Project, scenario: &str, expected: &str) {
-    let text = project.run(&["test", "--only", scenario], 1);
+    let text = project.run(&["test", "--profile=whole", "--only", scenario], 1);
     assert_contains(&text, expected);
     assert!(text.rsplit_once("\nFAIL ").unwrap().1.lines().count() < 24, "{text}");
     project.run(&["test", "--regressions"], 1);
@@ -141,7 +141,7 @@ fn reworded_error_is_a_note_and_a_known_result_hides_no_divergence() {
     let project = project("reworded", Some(""));
     assert_contains(&project.run(&["test", "-v"], 0), r#"Err("missing") is now Err("no such key")"#);
     set_builds(&project, "reworded+refuses", Some(""));
-    project.run(&["test", "--only", "upgrade", "--no-shrink"], 1);
+    project.run(&["test", "--profile=whole", "--only", "upgrade", "--no-shrink"], 1);
     let summary = project.summary();
     let symptoms = summary["machine"]["failures"].to_string();
     assert_contains(&symptoms, "upgrade: result differs");

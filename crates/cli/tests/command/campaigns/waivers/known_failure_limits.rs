@@ -18,7 +18,11 @@ fn read_project_file(folder: &Path) -> String {
 fn recorded_known_failures_pass_until_one_becomes_more_frequent() {
     let folder = temp_dir_with("known-recorded", &[("whitewater.toml", "# Ours.\nsystem = 'whitewater'\n")]);
     let test_command = format!("{TEST_COMMAND} --bug never-stores-vote");
-    assert_contains(&assert_exit(1, &folder, &format!("{test_command} -v")), "  budget = 100000\n");
+    // Only a test that runs to the end knows how frequent a failure is.
+    assert_contains(
+        &assert_exit(1, &folder, &format!("{test_command} --profile ci -v")),
+        "  budget = 100000\n",
+    );
     fs::remove_dir_all(folder.join("reports")).unwrap();
     let _ = fs::remove_dir_all(folder.join("whitewater-regressions"));
     assert_contains(
