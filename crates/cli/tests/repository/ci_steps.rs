@@ -78,7 +78,9 @@ fn each_push_runs_a_part_of_every_group_and_each_night_runs_everything() {
     if crate::tools::skips_without(&["make"]) {
         return;
     }
-    let (brief, whole) = (["test-ci", "test-builds"].map(planned_steps).concat(), planned_steps("test-all"));
+    let mut brief = planned_steps("test-ci");
+    brief.extend(planned_steps("test-builds"));
+    let whole = planned_steps("test-all");
     let is_left_out = |name: &&str| brief.iter().all(|(brief_name, _)| brief_name != name);
     let left_out: Vec<&str> = whole.iter().map(|(name, _)| name.as_str()).filter(is_left_out).collect();
     assert_eq!(left_out, ["test runners"], "the other steps of its group remain");
