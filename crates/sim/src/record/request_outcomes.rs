@@ -231,11 +231,14 @@ impl AdminRequestLog {
 
     /// Records that `node` has become leader, which completes the pending transfers to that node.
     #[cold]
-    pub(crate) fn on_leader_elected(&mut self, node: NodeId, now: Nanos) {
+    pub(crate) fn on_leader_elected(&mut self, node: NodeId, now: Nanos, max_election_timeout: Nanos) {
         // Only the first election after a transfer request can complete the transfer.
         for transfer in &mut self.transfers[self.finalized_transfer_count..] {
             transfer.next_election = Some((node, now));
-            self.unfinished_transfer.take_if(|(target, _)| *target == node && transfer.target == node);
+            // A target that wins by chance, long after the request, does not show that transfers work.
+            if transfer.outcome(max_election_timeout, now) == TransferOutcome::Succeeded(now) {
+                self.unfinished_transfer.take_if(|(target, _)| *target == node);
+            }
         }
         self.finalize_transfers();
     }

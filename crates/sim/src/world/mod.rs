@@ -651,7 +651,11 @@ impl<S: System> World<S> {
         // Most steps skip this block. The non-short-circuiting `|` makes that a single branch.
         if role_or_term_changed | self.monitors.step_down.is_tracking(node) {
             if role_or_term_changed && observation.role == Role::Leader {
-                self.admin_requests.on_leader_elected(node, self.environment.now);
+                self.admin_requests.on_leader_elected(
+                    node,
+                    self.environment.now,
+                    self.plan.timing.election_timeout_max,
+                );
                 if let Some(replica) = &self.replicas[node.slot()] {
                     self.observed_design.on_election(node, replica, &observation);
                 }

@@ -225,3 +225,18 @@ fn harmless_fault_hides_no_request_that_never_completes() {
     assert!(results.values().flatten().count() >= results.len() / 2, "too few runs stall");
     assert_no_findings(results.into_iter().map(|(number, finding)| (number, finding.flatten())));
 }
+
+#[test]
+fn transfer_is_probed_although_its_target_wins_a_later_election() {
+    // Only two nodes can follow the crashed leader, so the target does in about half of the seeds.
+    let file = json!({
+        "version": 1, "name": "late", "nodes": 3, "run_for": "3s",
+        "system": { "whitewater": { "ignores_transfers": 1, "pre_vote": 1 } },
+        "timeline": [
+            { "at": "1s", "do": { "transfer": { "to": "follower" } } },
+            { "at": "2s", "do": { "crash": { "node": "leader" } }, "for": "500ms" },
+        ],
+    });
+    let passes = |seed: &u64| run(&file, *seed).expect("the plan is supported").stalled.is_none();
+    assert_eq!(Vec::from_iter((1..=20).filter(passes)), [0; 0]);
+}
