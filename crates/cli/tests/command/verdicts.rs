@@ -453,7 +453,7 @@ fn standing_delay_excuses_only_a_stall_that_ends_with_it() {
     let fields = r#""run_for": "3s", "timeline": [{ "at": "1s", "do": { "delay": { "takes": "400ms" } }, "standing": true }]"#;
     let folder = Folder::new("control", fields);
     let text = folder.expect(0, "run a.json --seeds 10", &["recovery not checked in 10 runs"]);
-    assert!(text.contains("bad timing); RECOVERY NEVER CHECKED in a"), "{text}");
+    assert!(text.contains("prevents it); RECOVERY NEVER CHECKED in a"), "{text}");
     folder.expect(
         3,
         "run a.json --seeds 10 --bug votes-once-and-for-all",

@@ -136,8 +136,8 @@ func hookCourse(files map[string]string, overlay, hooks string) error {
 		}
 	}
 	if !strings.Contains(all, "whitewaterlab.Call(") || !strings.Contains(all, "whitewaterlab.Saved(") {
-		return errors.New("this package does not use the course's labrpc.ClientEnd and Persister; " +
-			"check that it compiles, and that the test is beside the function Make")
+		return errors.New("cannot find the course's labrpc and Persister in this package or its imports; " +
+			"check that the package compiles, and that the test is beside the function Make")
 	}
 	return nil
 }

@@ -232,7 +232,10 @@ impl TestReport {
 
     fn recovery_gaps(&self, runs: &RunCounts) -> impl Iterator<Item = String> + use<> {
         let excused = describe_if_nonzero(runs.excused, |n| {
-            format!("recovery not checked in {} (a fault or bad timing)", pluralize(n, "run"))
+            format!(
+                "recovery not checked in {} (a lasting fault or bad timing prevents it)",
+                pluralize(n, "run")
+            )
         });
         let partial = runs
             .unprobed
