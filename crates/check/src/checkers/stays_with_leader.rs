@@ -65,6 +65,8 @@ struct VoterState {
     last_pre_vote_as_leader: Option<(u32, Evidence)>,
     /// The last term in which the node was asked to transfer its leadership.
     transfer_term: Term,
+    /// The last term in which the node stepped down as leader.
+    resigned_term: Term,
 }
 
 impl LeaderStickinessChecker {
@@ -80,6 +82,11 @@ impl LeaderStickinessChecker {
     /// Starts recording when each node last heard from a leader, which the pre-vote checkers need.
     pub(crate) fn enable(&mut self) {
         self.is_enabled = true;
+    }
+
+    #[inline]
+    pub(crate) fn is_enabled(&self) -> bool {
+        self.is_enabled
     }
 
     /// Sets how long a leader counts as active after each message.
@@ -247,9 +254,20 @@ impl LeaderStickinessChecker {
         }
     }
 
-    /// Records a message of the system's own from a node that no longer leads. It may say so, as KRaft's EndQuorumEpoch does,
+    /// Records that the leader of `term` has stepped down.
+    pub(crate) fn on_step_down(&mut self, node: NodeId, term: Term) {
+        self.voters[node.slot()].resigned_term = term;
+    }
+
+    /// Records a message of the system's own. If its sender no longer leads, it may say so, as KRaft's EndQuorumEpoch does,
     /// and it may name the receiver as its successor.
-    pub(crate) fn on_message_from_non_leader(&mut self, node: NodeId, from: NodeId, kind: Kind) {
+    pub(crate) fn on_named_message(
+        &mut self,
+        node: NodeId,
+        from: NodeId,
+        kind: Kind,
+        runs_as_non_leader: bool,
+    ) {
         // These have another meaning.
         let is_standard = || {
             matches!(
@@ -257,8 +275,12 @@ impl LeaderStickinessChecker {
                 "PreVote" | "PreVoteReply" | "Heartbeat" | "HeartbeatReply" | "TimeoutNow"
             )
         };
-        let contact = &mut self.voters[node.slot()].leader_contact;
-        if let Some((_, _, term)) = contact.take_if(|(_, leader, _)| *leader == from && !is_standard()) {
+        // The sender may have crashed since it resigned, or may still be in that step.
+        let resigned_term = self.voters[from.slot()].resigned_term;
+        let has_ended = |(_, leader, term): &mut LeaderContact| {
+            *leader == from && (runs_as_non_leader || *term == resigned_term) && !is_standard()
+        };
+        if let Some((_, _, term)) = self.voters[node.slot()].leader_contact.take_if(has_ended) {
             self.record_timeout_now(node, term);
         }
     }

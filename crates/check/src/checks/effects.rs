@@ -13,7 +13,7 @@ use crate::checks::Checks;
 use crate::exercised::OptionalCheck;
 use crate::finding::statement::{Evidence, Statement};
 use crate::membership::Membership;
-use crate::observe::{Kind, MessageInfo, Observe};
+use crate::observe::{Kind, MessageInfo, Observe, Role};
 use crate::property::Property;
 use crate::state::logs::MAX_CHANGED_ENTRIES;
 use crate::types::{At, Command, Index, NodeId};
@@ -110,8 +110,8 @@ impl Checks {
     }
 
     /// Call this when a node's step blocks in an fsync or ends in a crash. The step's messages may
-    /// reach other nodes before the step ends, so the configurations that it has adopted are recorded
-    /// now, and the node is judged as the leader that it has claimed to be.
+    /// reach other nodes before the step ends, so the configurations that it has adopted and a resignation
+    /// are recorded now, and the node is judged as the leader that it has claimed to be.
     #[inline]
     pub fn on_suspend(&mut self, at: At, replica: &(impl Observe + ?Sized)) {
         if self.quorums.has_dynamic_membership {
@@ -120,6 +120,11 @@ impl Checks {
         }
         if self.election_safety.has_unchecked_messages() {
             self.check_leader_messages(at, replica);
+        }
+        let stickiness = &mut self.election_features.stickiness;
+        let before = &self.nodes.last_observed[at.node.slot()].state;
+        if stickiness.is_enabled() && before.role == Role::Leader && replica.look().role != Role::Leader {
+            stickiness.on_step_down(at.node, before.term);
         }
     }
 }

@@ -115,6 +115,9 @@ impl Checks {
     pub(super) fn on_role_or_term_change(&mut self, step: &ObservedStep) {
         self.figure_2.on_role_or_term_change(step);
         self.election_features.stickiness.on_term(step.at.node, step.after.term);
+        if step.before.role == Role::Leader {
+            self.election_features.stickiness.on_step_down(step.at.node, step.before.term);
+        }
         let Self { deferred, quorums, violations, .. } = self;
         let at = step.at;
         if step.became_leader() {

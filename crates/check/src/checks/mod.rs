@@ -296,9 +296,8 @@ impl Checks {
             let before = &self.nodes.last_observed[at.node.slot()].state;
             self.election_features.on_receive(at, from, info, before, &self.logs[at.node.slot()]);
             self.deferred.on_receive_nonstandard_message(at, from, info, term);
-            if self.nodes.running_mask & !self.nodes.leader_mask & from.bit() != 0 {
-                self.election_features.stickiness.on_message_from_non_leader(at.node, from, info.kind);
-            }
+            let runs_as_non_leader = self.nodes.running_mask & !self.nodes.leader_mask & from.bit() != 0;
+            self.election_features.stickiness.on_named_message(at.node, from, info.kind, runs_as_non_leader);
         }
     }
 

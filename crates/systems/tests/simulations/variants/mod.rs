@@ -259,6 +259,23 @@ fn followers_of_a_leader_that_has_announced_its_resignation_may_vote_at_once() {
 }
 
 #[test]
+fn resignation_counts_although_its_sender_crashes() {
+    let variants = [Variant::AnnouncesResignation];
+    for effects in 1..=8 {
+        let text = format!(
+            r#"{{ version: 1, name: "a", nodes: 5, run_for: "1500ms", system: {{ whitewater: {{ check_quorum: 1, pre_vote: 1 }} }},
+                timeline: [{{ at: "1s", do: {{ crash: {{ node: "leader", after_effects: {effects} }} }}, for: "100ms" }},
+                    {{ at: "1s", do: {{ transfer: {{}} }} }}] }}"#
+        );
+        let scenario = Scenario::parse("a.json", &text).unwrap();
+        for seed in 1..=4 {
+            let plan = plan_with_variants(&scenario, seed, &variants);
+            assert_eq!(run_and_describe_failure(plan, &variants), None, "after {effects} effects");
+        }
+    }
+}
+
+#[test]
 fn no_deviation_from_the_raft_paper_is_recorded_with_all_variants_off() {
     let campaign = load_scenario("campaign/combined.json");
     EXERCISED_VARIANTS.set(0);
