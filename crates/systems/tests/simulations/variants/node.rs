@@ -286,7 +286,7 @@ impl Node {
                 let message = Message { term, sent_at, body: Body::InstallSnapshot(snapshot) };
                 self.handle_leader_message(leader, &message, io);
             }
-            Body::Delegate(to) if is_current_term => {
+            Body::Delegate(to) if is_current_term && self.knows_applied_configuration() => {
                 let snapshot = self.capture_snapshot(io);
                 self.send_with_time(to, sent_at, Body::RelayedSnapshot(from, snapshot), io);
             }

@@ -96,6 +96,11 @@ impl Node {
         }
     }
 
+    /// A node that is still joining does not know the configuration at its applied index, which a snapshot needs.
+    pub(super) fn knows_applied_configuration(&self) -> bool {
+        self.log.configuration_at(self.applied_index).1.voters != 0
+    }
+
     pub(super) fn capture_snapshot(&self, io: &mut NodeEffects<'_>) -> Snapshot {
         let captured_state = io.capture();
         if let Some(config_bytes) = self.log.configuration_at(self.applied_index).1.to_bytes() {
@@ -106,10 +111,7 @@ impl Node {
     }
 
     pub(super) fn compact_log(&mut self, io: &mut NodeEffects<'_>) {
-        // A node that is still joining does not know the configuration at its applied index.
-        if self.applied_index == self.snapshot.last_index
-            || self.log.configuration_at(self.applied_index).1.voters == 0
-        {
+        if self.applied_index == self.snapshot.last_index || !self.knows_applied_configuration() {
             return;
         }
         self.snapshot = self.capture_snapshot(io);
