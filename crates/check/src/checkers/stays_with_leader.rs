@@ -263,11 +263,13 @@ impl LeaderStickinessChecker {
     /// and it may name the receiver as its successor.
     pub(crate) fn on_named_message(
         &mut self,
-        node: NodeId,
+        (node, term): (NodeId, Term),
         from: NodeId,
         kind: Kind,
         runs_as_non_leader: bool,
     ) {
+        // The sender may have crashed since it resigned, or may still be in that step.
+        let has_resigned = term > 0 && self.voters[from.slot()].resigned_term == term;
         // These have another meaning.
         let is_standard = || {
             matches!(
@@ -275,12 +277,12 @@ impl LeaderStickinessChecker {
                 "PreVote" | "PreVoteReply" | "Heartbeat" | "HeartbeatReply" | "TimeoutNow"
             )
         };
-        // The sender may have crashed since it resigned, or may still be in that step.
-        let resigned_term = self.voters[from.slot()].resigned_term;
-        let has_ended = |(_, leader, term): &mut LeaderContact| {
-            *leader == from && (runs_as_non_leader || *term == resigned_term) && !is_standard()
-        };
-        if let Some((_, _, term)) = self.voters[node.slot()].leader_contact.take_if(has_ended) {
+        if !(has_resigned || runs_as_non_leader) || is_standard() {
+            return;
+        }
+        let contact = self.voters[node.slot()].leader_contact.take_if(|(_, leader, _)| *leader == from);
+        // An election timer that fires clears the contact, but the node may still follow that leader.
+        if let Some(term) = contact.map(|(_, _, term)| term).or(has_resigned.then_some(term)) {
             self.record_timeout_now(node, term);
         }
     }

@@ -297,7 +297,12 @@ impl Checks {
             self.election_features.on_receive(at, from, info, before, &self.logs[at.node.slot()]);
             self.deferred.on_receive_nonstandard_message(at, from, info, term);
             let runs_as_non_leader = self.nodes.running_mask & !self.nodes.leader_mask & from.bit() != 0;
-            self.election_features.stickiness.on_named_message(at.node, from, info.kind, runs_as_non_leader);
+            self.election_features.stickiness.on_named_message(
+                (at.node, term),
+                from,
+                info.kind,
+                runs_as_non_leader,
+            );
         }
     }
 

@@ -276,6 +276,17 @@ fn resignation_counts_although_its_sender_crashes() {
 }
 
 #[test]
+fn resignation_counts_although_the_successors_timer_has_just_fired() {
+    let text = r#"{ version: 1, name: "a", nodes: 5, run_for: "10s", system: { whitewater: { check_quorum: 1, pre_vote: 1 } },
+        chaos: [{ every: "100ms-400ms", pick: [{ do: { transfer: {} } }] }] }"#;
+    let scenario = Scenario::parse("a.json", text).unwrap();
+    let variants = [Variant::AnnouncesResignation, Variant::SampledTimer];
+    for seed in 1..=10 {
+        assert_eq!(run_and_describe_failure(plan_with_variants(&scenario, seed, &variants), &variants), None);
+    }
+}
+
+#[test]
 fn no_deviation_from_the_raft_paper_is_recorded_with_all_variants_off() {
     let campaign = load_scenario("campaign/combined.json");
     EXERCISED_VARIANTS.set(0);
