@@ -65,7 +65,7 @@ const PARTITION_STEPS = [
     run: PARTITION,
     text: "A client sends n1 a write. The entry reaches n2, but the partition blocks the other messages (×). Two copies are not a majority, so n1 cannot commit it.",
     from: "partitioned into", at: "n1 <- n2 AppendEntries reply term 1, matchIndex 2", to: "n3 election timeout", showsHeartbeats: true,
-    after: ["n1 receives request c1#1", "n1 -> n3 AppendEntries term 1, 1 entry after index 1 (lost: partitioned)"], never: ["n1 commitIndex 1 -> 2"],
+    after: ["n1 receives request c1#1", "n1 -> n3 AppendEntries term 1, 1 entry after index 1 (lost: link down)"], never: ["n1 commitIndex 1 -> 2"],
     nodes: "leader 1 [1* 1] | follower 1 [1* 1] | follower 1 [1*] | follower 1 [1*] | follower 1 [1*]",
   },
   {

@@ -45,6 +45,21 @@ fn short_fault_ends_a_long_one_only_without_compose_faults() {
 }
 
 #[test]
+fn trace_blames_no_partition_for_a_broken_connection() {
+    let trace_of = |name: &str, action: &str| {
+        let fields = format!(
+            r#"network: {{ in_order: true }}, timeline: [{{ at: "1s", do: {{ {name}: {action} }}, for: "500ms" }}]"#
+        );
+        let text = output_of(&folder_with(&format!("ordered-{name}"), &fields), "run a.json --trace full", 0);
+        text.split_once("faults end").expect("the trace reaches the recovery check").0.to_owned()
+    };
+    let crash = trace_of("crash", r#"{ node: "follower" }"#);
+    assert!(crash.contains("(lost: link down)") && !crash.contains("partitioned"), "{crash}");
+    let drop = trace_of("drop", "{}");
+    assert!(drop.matches("(dropped by the scenario)").count() > 10, "{drop}");
+}
+
+#[test]
 fn capsule_that_needs_an_early_end_still_replays_and_shrinks() {
     let capsule = include_str!("early-end-capsule.json");
     let folder = temp_dir_with("faults-capsule", &[("a.json", capsule)]);

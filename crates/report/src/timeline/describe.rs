@@ -67,7 +67,7 @@ pub(crate) fn describe_event_with(record: &Record, fields: AppendFields) -> Stri
         TraceEvent::Durable => "is notified that its fsync completed".to_owned(),
         TraceEvent::Sent { message } => describe_message_event("->", message, ""),
         TraceEvent::Lost { message } => describe_message_event("->", message, "  (lost)"),
-        TraceEvent::Cut { message } => describe_message_event("->", message, "  (lost: partitioned)"),
+        TraceEvent::Cut { message } => describe_message_event("->", message, "  (lost: link down)"),
         TraceEvent::Severed { message } => {
             describe_message_event("<-", message, "  (lost in flight: link cut or reset)")
         }

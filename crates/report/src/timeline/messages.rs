@@ -16,7 +16,7 @@ pub enum Delivery {
     Arrived,
     /// The network dropped the message at random.
     Lost,
-    /// The link was already cut by a partition when the message was sent.
+    /// The link was already cut, or its connection broken, when the message was sent.
     Cut,
     /// A scenario action dropped the message.
     Dropped,

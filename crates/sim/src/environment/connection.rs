@@ -121,7 +121,13 @@ impl Environment {
     ) -> (RecordKind, Nanos, DeliveryDecision) {
         self.connections.channel_mut(from, to).last_sent_sequence = sequence;
         if !self.connections.is_connected(from, to) {
-            return (RecordKind::Cut(kind), 0, DeliveryDecision::Dropped);
+            // The filter that drops this message may be all that keeps the connection down.
+            let is_filtered = matches!(record_kind, RecordKind::Dropped(_));
+            return (
+                if is_filtered { record_kind } else { RecordKind::Cut(kind) },
+                0,
+                DeliveryDecision::Dropped,
+            );
         }
         match delivery {
             // An ordered connection cannot skip a message, so a lost message breaks the connection.

@@ -30,7 +30,7 @@ pub enum RecordKind {
     Sent(Kind),
     /// A message to `peer` was lost at random.
     Lost(Kind),
-    /// A message to `peer` was lost because the link was cut.
+    /// A message to `peer` was lost because the link was cut, or its connection was broken.
     Cut(Kind),
     /// A message from `peer` was lost because the link was cut at the message's arrival time.
     Severed(Kind),

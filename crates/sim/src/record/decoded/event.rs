@@ -31,7 +31,7 @@ pub enum TraceEvent {
     Sent { message: TracedMessage },
     /// An outgoing message was lost at random.
     Lost { message: TracedMessage },
-    /// An outgoing message was lost because its link was cut.
+    /// An outgoing message was lost because its link was cut, or its connection was broken.
     Cut { message: TracedMessage },
     /// An incoming message was lost because its link was cut while the message was in flight.
     Severed { message: TracedMessage },
