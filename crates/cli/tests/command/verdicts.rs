@@ -216,6 +216,20 @@ fn eventually_ignores_an_unrelated_node_and_the_recovery_checks_own_doing() {
 }
 
 #[test]
+fn skipped_seed_is_no_pass_and_asks_for_no_more_runs() {
+    let fields = format!(
+        r#""run_for": "1s", "expect": [{}], "system": {{ "whitewater": {{ "read_index": {{ "one_of": [true, true, false] }} }} }}"#,
+        bound("election_time", 50, "1s")
+    );
+    let folder = Folder::new("skipped-seed", &fields);
+    for (command, exit_code) in [("run", 3), ("replay", 4)] {
+        let arguments = format!("{command} a.json --seed 2 --system noraft");
+        let text = folder.expect(exit_code, &arguments, &["every scenario was skipped"]);
+        assert!(!text.contains("too few runs"), "{text}");
+    }
+}
+
+#[test]
 fn failed_variant_is_never_the_best() {
     let command = "run leader-in-minority --vary nodes=3,5 --seeds 20 --format json";
     let variants = &Folder::new("best", r#""run_for": "1s""#).json(command)["comparison"]["variants"];

@@ -47,7 +47,12 @@ fn conclusion(output: &Output) -> (i32, Value, Value) {
 fn exit_of_runs(output: &Output) -> i32 {
     let is_incomplete = output.stdout.lines().any(|line| line.starts_with("INCOMPLETE "))
         || output.json()["result"]["status"] == "incomplete";
-    if is_incomplete { 0 } else { output.exit }
+    match is_incomplete {
+        // A random option has made the system refuse the seed.
+        true if output.stdout.contains("every scenario was skipped") => 4,
+        true => 0,
+        false => output.exit,
+    }
 }
 
 /// Commands for one seed agree on the run, and on all else unless one of them has an undecided item.

@@ -247,12 +247,16 @@ impl TestReport {
     fn open_expectations(&self) -> Vec<(ScenarioResult<'_>, EvaluatedExpectation<'_>)> {
         let mut open = Vec::new();
         for result in self.scenario_results() {
-            let expectations = result.summary.evaluate(&result.subject.scenario).expectations();
+            let evaluation = result.summary.evaluate(&result.subject.scenario);
+            // More runs would be skipped too, and the scenario's own line says why.
+            if evaluation.status() == ScenarioStatus::Refused {
+                continue;
+            }
             let is_open = |it: &EvaluatedExpectation<'_>| {
                 matches!(it.status, ExpectationStatus::Inconclusive | ExpectationStatus::NotEvaluated)
                     && result.may_leave_open(it)
             };
-            open.extend(expectations.filter(is_open).map(|expectation| (result, expectation)));
+            open.extend(evaluation.expectations().filter(is_open).map(|expectation| (result, expectation)));
         }
         open
     }
