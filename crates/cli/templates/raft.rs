@@ -158,7 +158,8 @@ impl Raft {
                     *matched = (*matched).max(*index);
                     *next = (*next).max(*matched + 1);
                     self.commit();
-                } else {
+                } else if (*index).max(*matched + 1) < *next {
+                    // Retrying on a rejection that says nothing new would multiply each duplicated message.
                     *next = (*index).max(*matched + 1);
                     self.replicate(from);
                 }
