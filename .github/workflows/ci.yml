@@ -14,8 +14,8 @@ jobs:
       matrix:
         target: ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["test-ci", "test-builds"]' || '["test-all"]') }}
     runs-on: ubuntu-latest
-    # On two cores, `test-all` takes more than two hours.
-    timeout-minutes: 300
+    # On two cores, `test-all` can take four hours.
+    timeout-minutes: 360
     container:
       # The libraries under test are Debian 12's. The instruction counts belong to this toolchain.
       image: rust:1.100.1-bookworm
