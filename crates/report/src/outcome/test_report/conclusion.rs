@@ -248,7 +248,7 @@ impl TestReport {
         let mut open = Vec::new();
         for result in self.scenario_results() {
             let evaluation = result.summary.evaluate(&result.subject.scenario);
-            // More runs would be skipped too, and the scenario's own line says why.
+            // No run is left to finish, and the scenario's own line says why it was skipped.
             if evaluation.status() == ScenarioStatus::Refused {
                 continue;
             }
